@@ -37,6 +37,7 @@ cairn_library(streams
     state/streams/fork_table.cpp
     state/streams/head_rows.cpp
     state/streams/log_cursor_table.cpp
+    state/streams/mark_table.cpp
     state/streams/quota_table.cpp
     state/streams/retention_clock.cpp
     state/streams/settings_table.cpp

@@ -295,7 +295,7 @@ void raft_state::answer_clients(replica_effects& out) {
   for (client_outcomes& answers : out.outcomes) {
     for (const append_outcome& outcome : answers.outcomes.items) {
       // The count is reported as a full queue.
-      if (outcome.code == errc::overloaded && !outcome.detail.starts_with(memory_guard::k_refusal))
+      if (outcome.code == errc::overloaded && !outcome.detail.contains(memory_guard::k_refusal))
         config_.admission->count_refused();
     }
     const auto port = ports_.find(answers.client);

@@ -286,6 +286,7 @@ private:
     bool needs_time = false;          // it must not be stamped by a clock that is not set
     bool needs_reserve = false;       // there was no ordinary room for it
     bool is_patch = false;            // it changes cluster settings
+    bool may_remove = false;          // it may add a large row to the removals
     turn its_turn{};
     std::uint64_t arrival = 0;  // rises with each new append, from 1; a retry keeps it
 

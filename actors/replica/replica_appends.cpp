@@ -52,6 +52,7 @@ void replica::wait(waiting_item item) {
   item.needs_reserve = false;
   item.needs_time = c.traits().needs_time;
   item.is_patch = c.is<op::patch_settings>();
+  item.may_remove = c.may_remove();
   if (item.needs_time && clock_.is_missing())
     return refuse(item, errc::unavailable, std::string(log_clock::k_not_set));
   if (c.is<op::renew>()) streams_->note_read(c.stream, settled_time());  // it may not be written
@@ -75,7 +76,7 @@ void replica::propose_waiting() {
   spare_followers_room();
   // A new leader may not have applied an acknowledged deletion, or a higher quota.
   const bool checks_quotas = streams_->with_state([this](const stream_state& state, const auto&) {
-    return state.quotas().any_is_reached() || streams_->memory.is_watching(state.tables());
+    return streams_->memory.begin_group(state.tables()) || state.quotas().any_is_reached();
   });
   if (checks_quotas && core_.log().term_of(visible_) != core_.term()) return;
   const unix_ms timestamp_ms = log_time();
@@ -132,7 +133,8 @@ std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
       waiting_.pop_front();
       continue;
     }
-    if (checks_quotas && stop_at_quota(waiting_.front())) {
+    const bool is_checked = checks_quotas || waiting_.front().may_remove;
+    if (is_checked && stop_at_quota(waiting_.front())) {
       waiting_.pop_front();
       continue;
     }
@@ -150,7 +152,7 @@ std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
     const bool first = group.empty() && open_.empty();
     if (room_bytes > room_.bytes || group.size() >= room_.frames) break;
     if (!first && open_bytes > config_.core.uncommitted_bytes_max) break;
-    if (checks_quotas) streams_->memory.count_admitted();
+    if (is_checked) streams_->memory.count_admitted();
     group.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }

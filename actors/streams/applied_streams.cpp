@@ -2,7 +2,6 @@
 
 #include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/rules/memory_rules.hpp"
 #include "actors/state/rules/removal_rules.hpp"
 #include "actors/state/rules/topic_rules.hpp"
 #include "actors/state/stream_state.hpp"
@@ -103,6 +102,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   if (last_->may_expire) live_at_deaths_.reset();
   unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
   if (unsaved_bytes_ >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
+      state_->tables().changed_rows() >= 2 * k_checkpoint_commands ||
       state_->applied().first_position > before.first_position ||
       state_->applied().expired_below > before.expired_below ||
       state_->applied().kept_below > before.kept_below)
@@ -153,7 +153,8 @@ void applied_streams::watch_removals(std::uint64_t now_ns) {
 std::string applied_streams::removal_control(const removal_driver::leader_facts& now) const {
   const std::lock_guard lock(mutex_);
   const round_progress asked = rounds.progress();
-  return removals_.control(*state_, settings_, now, {asked.ends_through, asked.space});
+  return removals_.control(*state_, settings_, now, {asked.ends_through, asked.space},
+                           memory.removals_max(state_->tables()));
 }
 
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
@@ -290,9 +291,9 @@ std::optional<record_offset> applied_streams::next_offset(std::string_view strea
   return found == nullptr ? std::nullopt : std::optional(record_offset(found->next_offset));
 }
 
-std::uint64_t applied_streams::memory_bytes() const {
+state_bytes applied_streams::memory_used() const {
   const std::lock_guard lock(mutex_);
-  return memory_of(state_->tables()).total();
+  return state_->tables().all.memory();
 }
 
 log_jumps applied_streams::jumps() const {
@@ -460,6 +461,24 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, table_files f
   const std::lock_guard lock(mutex_);
   if (state->applied().entry.index < state_->applied().entry.index) return false;
   state_.swap(state);
+  adopt_state(std::move(files));
+  return true;
+}
+
+bool applied_streams::reload(log_index entry,
+                             const std::function<std::unique_ptr<stream_state>()>& load,
+                             table_files files) {
+  const std::lock_guard lock(mutex_);
+  if (entry < state_->applied().entry.index) return false;
+  state_.reset();
+  memory.release_free_memory();
+  state_ = load();
+  CAIRN_CHECK(state_ && state_->applied().entry.index == entry, "another state was loaded");
+  adopt_state(std::move(files));
+  return true;
+}
+
+void applied_streams::adopt_state(table_files files) {
   tell_access();
   renew_settings();
   may_limit_records_ = state_->may_limit_records();
@@ -470,7 +489,6 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, table_files f
   changes_from_ = state_->applied().next_position;
   unsaved_dead_ = 0;
   start_checkpoint({std::move(files), {}, tables_->local_from, tables_->history});
-  return true;
 }
 
 }  // namespace cairn::actors

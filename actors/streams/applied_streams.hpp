@@ -118,7 +118,7 @@ struct checkpoint {
   stream_filter streams;  ///< of its runs
 };
 
-/// Thread-safe. No function waits for the disk.
+/// Thread-safe. No function but reload() waits for the disk.
 class applied_streams {
 public:
   static constexpr std::uint64_t k_checkpoint_bytes_max = 64 * k_mib_bytes;
@@ -193,8 +193,7 @@ public:
   }
   [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
   [[nodiscard]] streams_summary summary() const;
-  /// What counts towards the budget of the memory_guard.
-  [[nodiscard]] std::uint64_t memory_bytes() const;
+  [[nodiscard]] state_bytes memory_used() const;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const;
   [[nodiscard]] log_jumps jumps() const;
   /// See break_table.
@@ -271,6 +270,11 @@ public:
   void edit_usage(const std::function<void(const stream_state&, usage_table&, quota_table&)>& edit);
   /// Replaces everything, unless this state is newer. `files` end where `state` does.
   [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, table_files files);
+  /// Likewise, if the memory cannot hold two states: frees this one, and then calls `load` for that
+  /// at the `entry`. All other threads wait meanwhile.
+  [[nodiscard]] bool reload(log_index entry,
+                            const std::function<std::unique_ptr<stream_state>()>& load,
+                            table_files files);
 
   round_driver rounds;
   memory_guard memory;
@@ -279,6 +283,7 @@ private:
   // Pointers, because a tuple of references needs complete types.
   [[nodiscard]] std::tuple<const group_table*, const history_table*, const identity_table*>
   single_tables() const;
+  void adopt_state(table_files files);
   void start_checkpoint(run_tables tables);
   void start_table(run_tables tables, std::uint64_t begin);
   void add_to_table(const raft::entry& e);

@@ -61,8 +61,8 @@ void removal_driver::entry_ages::watch(const stream_state& state, std::uint64_t 
 }
 
 std::string removal_driver::control(const stream_state& state, const settings_report& settings,
-                                    const leader_facts& now,
-                                    const unwanted_removals& unwanted) const {
+                                    const leader_facts& now, const unwanted_removals& unwanted,
+                                    std::optional<std::uint64_t> rows_max) const {
   const removal_table& kept = state.kept();
   const cluster_settings& values = settings.values;
   v1::RemovalControl c;
@@ -107,6 +107,8 @@ std::string removal_driver::control(const stream_state& state, const settings_re
     c.mutable_frees()->set_bytes(space.bytes);
     c.mutable_frees()->set_only_routine(space.only_routine);
     c.mutable_frees()->set_asked_at(space.asked_at.value());
+  } else if (rows_max && !c.has_retention()) {
+    c.set_rows_max(*rows_max);
   }
   // The rows of a merge have live records, so erasure waits for them.
   const auto may_end = [&kept](const auto& row) { return !kept.is_merged(row.first); };

@@ -22,10 +22,11 @@ public:
 
   /// Notes when rows appear. Every member calls it on each tick, because any may lead next.
   void watch(const stream_state& state, const cluster_settings& settings, std::uint64_t now_ns);
-  /// For log_control::removals. Empty: there is nothing to say.
+  /// For log_control::removals. Empty: there is nothing to say. `rows_max`: see
+  /// memory_guard::removals_max().
   [[nodiscard]] std::string control(const stream_state& state, const settings_report& settings,
-                                    const leader_facts& now,
-                                    const unwanted_removals& unwanted) const;
+                                    const leader_facts& now, const unwanted_removals& unwanted,
+                                    std::optional<std::uint64_t> rows_max = {}) const;
 
 private:
   /// Finds the entries that are older than a window by this node's monotonic clock.

@@ -45,6 +45,7 @@ struct round_progress {
   bool standby_is_behind = false;
   /// By each standby, as it has last answered. See round_driver::await_standbys().
   std::map<raft::node_id, log_index> applied_by{};
+  std::uint64_t state_bytes_max = 0;  ///< see memory_guard::set_members_budget()
 };
 
 /// Thread-safe. Nothing here is durable.

@@ -35,6 +35,7 @@ envelope_parts encode_copy(const copy_request& request) {
     to.set_wanted_bytes(report->space.bytes);
     to.set_only_routine(report->space.only_routine);
     to.set_asked_at(report->space.asked_at.value());
+    to.set_state_bytes_max(report->state_bytes_max);
   }
   return {peer_kind::copy, peer_lane::control, head_bytes(head), {}};
 }
@@ -72,7 +73,8 @@ result<copy_request> decode_copy_request(const shared_bytes& head, const shared_
                      round.begun(),
                      round.needs_room(),
                      log_index(round.ends_through()),
-                     {log_index(round.asked_at()), round.wanted_bytes(), round.only_routine()}};
+                     {log_index(round.asked_at()), round.wanted_bytes(), round.only_routine()},
+                     round.state_bytes_max()};
   if (!from.has_erasure()) return request;
   const v1::ErasureReport& told = from.erasure();
   erasure_report report{record_offset(told.erased_to()),

@@ -40,6 +40,7 @@ struct round_report {
   bool needs_room = false;   ///< its disk is nearly full
   log_index ends_through{};  ///< it cannot keep the removals up to this entry
   wanted_space space{};
+  std::uint64_t state_bytes_max = 0;  ///< see memory_guard::budget_to_tell()
 
   bool operator==(const round_report&) const = default;
 };

@@ -1,10 +1,13 @@
 #include "apps/cairnd/memory_shares.hpp"
 
+#include "actors/streams/applied_streams.hpp"
+#include "apps/metrics/process_facts.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <algorithm>
 #include <fstream>
+#include <malloc.h>
 #include <pthread.h>
 #include <sstream>
 #include <sys/resource.h>
@@ -14,6 +17,8 @@ namespace cairn::apps {
 namespace {
 
 using net::take_until;
+
+constexpr std::string_view k_data_limit = "RLIMIT_DATA";
 
 bool lists_memory(std::string_view names) {
   return fmt::format(",{},", names).find(",memory,") != std::string::npos;
@@ -109,7 +114,7 @@ memory_limit process_memory_limit() {
   if (const auto bytes = cgroup_memory_bytes(read); bytes < least.bytes)
     least = {bytes, "the cgroup"};
   const std::uint64_t data_bytes = data_limit_bytes();
-  if (data_bytes < least.bytes) least = {data_bytes, "RLIMIT_DATA"};
+  if (data_bytes < least.bytes) least = {data_bytes, k_data_limit};
   least.counts_reserved = data_bytes != UINT64_MAX;
   return least;
 }
@@ -142,6 +147,19 @@ void fit_to_memory(node_config& config, const memory_limit& limit) {
 
 std::uint64_t state_budget_bytes(const memory_limit& limit) {
   return std::max(limit.bytes, 192 * k_mib_bytes) / 4 * 3 - 64 * k_mib_bytes;
+}
+
+void guard_memory(actors::applied_streams& streams) {
+  static const memory_limit limit = process_memory_limit();
+  streams.memory.set_budget(state_budget_bytes(limit));
+  streams.memory.set_process(limit.bytes, [] { malloc_trim(0); });
+  const auto near_limit = [] {
+    const std::uint64_t bytes =
+        limit.source == k_data_limit ? process_data_bytes() : process_anonymous_bytes();
+    return bytes > limit.bytes - limit.bytes / 10 ? bytes : 0;
+  };
+  if (near_limit() != 0) streams.memory.release_free_memory();
+  streams.memory.follow_process(near_limit(), streams.memory_used());
 }
 
 void fit_thread_stacks() {

@@ -4,6 +4,10 @@
 
 #include "apps/config/node_config.hpp"
 
+namespace cairn::actors {
+class applied_streams;
+}  // namespace cairn::actors
+
 namespace cairn::apps {
 
 /// With less, a node warns that clients may make it run out.
@@ -26,6 +30,9 @@ struct memory_limit {
 void fit_to_memory(node_config& config, const memory_limit& limit);
 /// The budget of the replicated state; see actors/streams/memory_guard.hpp.
 [[nodiscard]] std::uint64_t state_budget_bytes(const memory_limit& limit);
+/// Gives the guard that budget, and tells it whether the process is near its limit. Call it about
+/// once a second.
+void guard_memory(actors::applied_streams& streams);
 /// RLIMIT_DATA counts whole stacks, usually 8 MiB each. Call this before the first thread starts.
 void fit_thread_stacks();
 

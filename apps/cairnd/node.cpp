@@ -208,6 +208,7 @@ actors::inspect_actor_config inspect_of(const running_node& node,
        .started_ms = node.started_ms,
        .subscriptions = node.subscriptions.health,
        .transactions = node.subscriptions.transactions,
+       .memory = std::bind_front(&node_sampler::describe_memory, node.sampler),
        .flags =
            [&node] {
              return flags_to_compare(node.config, node.security.webhooks.get(),
@@ -441,6 +442,21 @@ int end_node(running_node& node, const data_directory& data) {
   return k_exit_ok;
 }
 
+void look_around(running_node& node, node_actors& actors, data_directory& data) {
+  caf::anon_send(actors.log(), caf::ping_atom_v);  // has its directory been deleted?
+  follow_retirement(node);
+  guard_memory(*actors.streams());
+  node.subscriptions.tick();
+  if (node.guard.is_active())
+    node.others.tick(*node.hub, *actors.cluster_view()->get(), actors.config().hints);
+  node.clients->set(node.gateway->clients());
+  node.lifecycle.check_settings(actors.streams()->report_settings());
+  node.lifecycle.check_readiness(node.backend->unready_reasons());
+  node.lifecycle.check_connections(node.gateway->connections(),
+                                   node.config.http_limits.max_connections);
+  if (!node.retirement.is_retired()) update_directory(node, data);
+}
+
 int serve(running_node& node, data_directory& data) {
   const auto& config = node.config;
   start_actors(node, data);
@@ -455,7 +471,7 @@ int serve(running_node& node, data_directory& data) {
       data.identity().recovering, data.identity().replaces()};
   if (auto opened = actors.open_log(member, recovery); !opened)
     return failed("cannot open the log", opened.error());
-  actors.streams()->memory.set_budget(state_budget_bytes(process_memory_limit()));
+  guard_memory(*actors.streams());
   node.lifecycle.started(recovery, actors.reader()->end_offset().value());
   if (data.identity().number == 1 || member.recovering) {
     // This node has written the first configuration of its cluster.
@@ -495,19 +511,8 @@ int serve(running_node& node, data_directory& data) {
   const auto push = [&node, &jobs] {
     keep_pushing(jobs.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
   };
-  for (push(); node.end.wait_for_wake(k_look_ms); push()) {
-    caf::anon_send(actors.log(), caf::ping_atom_v);  // has its directory been deleted?
-    follow_retirement(node);
-    node.subscriptions.tick();
-    if (node.guard.is_active())
-      node.others.tick(*node.hub, *actors.cluster_view()->get(), actors.config().hints);
-    node.clients->set(node.gateway->clients());
-    node.lifecycle.check_settings(actors.streams()->report_settings());
-    node.lifecycle.check_readiness(node.backend->unready_reasons());
-    node.lifecycle.check_connections(node.gateway->connections(),
-                                     config.http_limits.max_connections);
-    if (!node.retirement.is_retired()) update_directory(node, data);
-  }
+  for (push(); node.end.wait_for_wake(k_look_ms); push())
+    look_around(node, actors, data);
   return end_node(node, data);
 }
 

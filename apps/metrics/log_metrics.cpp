@@ -121,10 +121,12 @@ void collect_streams(const node_metric_sources& from, singles& log) {
   log.gauge("cairn_log_producers", "Producers remembered", now.producers);
   log.gauge("cairn_log_state_bytes",
             "Estimated memory of streams, cursors, idempotency keys and other replicated state",
-            from.streams->memory_bytes());
+            from.streams->memory_used().total());
   log.gauge("cairn_log_state_bytes_max",
             "Size of that state at which this node, as the leader, refuses writes that add to it",
             from.streams->memory.budget_bytes());
+  log.gauge("cairn_log_memory_bytes_max", "Memory that this node may use",
+            from.streams->memory.process_bytes_max());
   log.counter("cairn_log_replayed_appends_total", "Retried appends that got the original receipt",
               now.replays);
   const auto files = from.admission->stream_counts.get();

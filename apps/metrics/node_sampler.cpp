@@ -36,6 +36,14 @@ void sample_lags(const actors::raft_report& report, const log_jumps& jumps, v1::
 
 }  // namespace
 
+void node_sampler::describe_memory(v1::NodeFacts& to) const {
+  const auto from = sources.get();
+  if (from->streams == nullptr) return;
+  to.set_memory_bytes_max(from->streams->memory.process_bytes_max());
+  to.set_state_bytes(from->streams->memory_used().lasting());
+  to.set_state_bytes_max(from->streams->memory.budget_bytes());
+}
+
 void node_sampler::take(v1::Sample& out) {
   out.set_resident_bytes(process_resident_bytes());
   const auto from = sources.get();

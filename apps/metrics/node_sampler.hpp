@@ -15,6 +15,8 @@ public:
 
   /// Rates and latencies cover the time since the previous call. One thread at a time.
   void take(v1::Sample& out);
+  /// Thread-safe.
+  void describe_memory(v1::NodeFacts& to) const;
 
 private:
   std::uint64_t taken_ns_ = 0;

@@ -10,7 +10,7 @@ namespace cairn::apps {
 
 namespace {
 
-/// statm: size resident shared ..., in pages.
+/// statm: size resident shared text lib data, in pages.
 std::uint64_t memory_bytes(int field) {
   std::ifstream statm("/proc/self/statm");
   std::uint64_t pages = 0;
@@ -33,6 +33,15 @@ std::uint64_t entries_of(const char* directory) {
 
 std::uint64_t process_resident_bytes() {
   return memory_bytes(1);
+}
+
+std::uint64_t process_anonymous_bytes() {
+  const std::uint64_t resident = memory_bytes(1);
+  return resident - std::min(resident, memory_bytes(2));
+}
+
+std::uint64_t process_data_bytes() {
+  return memory_bytes(5);
 }
 
 std::uint64_t process_virtual_bytes() {

@@ -6,6 +6,10 @@
 namespace cairn::apps {
 
 [[nodiscard]] std::uint64_t process_resident_bytes();
+/// The resident memory that the kernel cannot reclaim: what a cgroup's limit ends a process for.
+[[nodiscard]] std::uint64_t process_anonymous_bytes();
+/// What RLIMIT_DATA counts.
+[[nodiscard]] std::uint64_t process_data_bytes();
 [[nodiscard]] std::uint64_t process_open_files();
 [[nodiscard]] std::uint64_t process_open_files_max();
 [[nodiscard]] double process_cpu_seconds();

@@ -24,6 +24,7 @@ std::function<void(v1::NodeFacts&)> process_facts_hook(process_sources sources) 
       facts.set_disk_free_bytes(disk.available);
     }
     facts.set_resident_bytes(process_resident_bytes());
+    from.memory(facts);
     facts.set_cpu_ns(static_cast<std::uint64_t>(process_cpu_seconds() * 1e9));
     facts.set_threads(static_cast<std::uint32_t>(process_threads()));
     facts.set_observers(from.observers());

@@ -24,6 +24,7 @@ struct process_sources {
   unix_ms started_ms = 0;
   std::shared_ptr<const latest<v1::SubscriptionHealth>> subscriptions{};  ///< may be null
   std::shared_ptr<const latest<v1::TransactionHealth>> transactions{};    ///< likewise
+  std::function<void(v1::NodeFacts&)> memory;                             ///< adds the budgets
   std::function<std::map<std::string, std::string>()> flags;              ///< see NodeFacts
   std::function<std::uint32_t()> observers;  ///< number of linked consoles
 };

@@ -60,6 +60,7 @@ public:
     return found == held_.end() ? 0 : found->second;
   }
   [[nodiscard]] std::string_view what() const { return what_; }
+  [[nodiscard]] std::uint64_t memory_bytes() const { return held_.size() * 48; }
 
 private:
   std::string_view what_;

@@ -34,14 +34,14 @@ public:
       : state_table(tables),
         streams_(streams),
         cursors_(cursors),
-        groups_(tables, row_subkind::group),
-        commits_(tables, row_subkind::commit) {}
+        groups_(tables, row_subkind::group, state_part::groups),
+        commits_(tables, row_subkind::commit, state_part::groups,
+                 k_node_bytes<decltype(group::cursors)> + sizeof(std::string)) {}
 
   [[nodiscard]] const by_id& all() const { return by_id_; }
   /// What counts towards proto::k_groups_bytes_max: of all groups, and of those of one subject.
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
   [[nodiscard]] std::uint64_t held_by(subject_id who) const { return shares_.held_by(who); }
-  [[nodiscard]] std::size_t commit_count() const { return commits_.size(); }
   /// Null: there is none.
   [[nodiscard]] const group* find(std::string_view id) const;
   [[nodiscard]] const v1::CommitRow* commit_of(std::uint64_t cursor) const {
@@ -76,6 +76,7 @@ public:
   void remove(const group& of);
 
   /// Removes the groups that have been idle for k_group_idle_ms.
+  void count_memory(state_bytes& to) const override { to[state_part::groups] += bytes_; }
   void take_due(due_commands& to) override;
   status finish_restore() override;
 

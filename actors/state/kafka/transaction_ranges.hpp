@@ -25,7 +25,7 @@ public:
   };
 
   transaction_ranges(table_list& tables, row_subkind subkind)
-      : state_table(tables), ranges_(tables, subkind) {}
+      : state_table(tables), ranges_(tables, subkind, state_part::transactions) {}
 
   [[nodiscard]] const std::map<key, range>& all() const { return ranges_.all(); }
   [[nodiscard]] std::size_t size() const { return ranges_.size(); }

@@ -33,7 +33,7 @@ public:
                     {row_kind::keys, row_kind::producer, row_subkind::key_owners}),
         limits_(limits),
         fences_(tables, limits.fences_max),
-        producer_owners_(tables, row_subkind::producer_owner, "producers") {}
+        producer_owners_(tables, row_subkind::producer_owner, state_part::producers, "producers") {}
 
   /// The outcome of a write with a known identity; nothing if the write is new. `stream_id` is the
   /// lowest id of its streams; 0: none exists.
@@ -77,8 +77,6 @@ public:
 
   [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
   [[nodiscard]] std::size_t producer_count() const { return producers_.size(); }
-  [[nodiscard]] std::uint64_t producer_receipts() const { return producer_receipts_; }
-  [[nodiscard]] std::size_t fence_count() const { return fences_.size(); }
   [[nodiscard]] std::uint64_t keys_of(subject_id who) const { return key_shares_.held_by(who); }
   [[nodiscard]] std::uint64_t producers_of(subject_id who) const {
     return producer_owners_.shares().held_by(who);
@@ -88,6 +86,11 @@ public:
   /// True if forget_old() would forget something that is kept only for `guaranteed_ms`.
   [[nodiscard]] bool has_expired(unix_ms now_ms) const;
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::keys] += key_count() * cost::k_receipt;
+    to[state_part::producers] +=
+        producer_count() * cost::k_producer + producer_receipts_ * cost::k_receipt;
+  }
   void put_head(state_rows& to) const override;
   void mark_all_changed() override;
   void take_slice(state_rows& to) override;

@@ -36,6 +36,9 @@ public:
   void keep(const producer_fence& fence, subject_id owner);
   [[nodiscard]] std::size_t size() const { return index_.size(); }
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::producers] += size() * cost::k_fence;
+  }
   void mark_all_changed() override;
   void take_slice(state_rows& to) override;
   bool restore(row_type type, std::uint64_t number, std::string_view body) override;

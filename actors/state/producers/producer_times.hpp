@@ -15,11 +15,11 @@ public:
     unix_ms highest_ms = 0;  ///< at least 1. It never falls, so its record may be gone
   };
 
-  explicit producer_times(table_list& tables) : all_(tables, row_subkind::producer_times) {}
+  explicit producer_times(table_list& tables)
+      : all_(tables, row_subkind::producer_times, state_part::streams) {}
 
   /// Null: the stream has no index. Valid until the next change.
   [[nodiscard]] const index* find(std::uint64_t stream_id) const { return all_.find(stream_id); }
-  [[nodiscard]] std::size_t size() const { return all_.size(); }
   /// Takes in a batch at `offset`, and returns storage::run::producer_ms for it. An index begins if
   /// `begins` is set, or if the first record has a producer's time.
   [[nodiscard]] std::uint64_t add(std::uint64_t stream_id, std::uint64_t offset, byte_span records,

@@ -28,15 +28,16 @@ public:
   };
 
   explicit recent_producers(table_list& tables)
-      : state_table(tables), lists_(tables, row_subkind::recent_producers) {}
+      : state_table(tables), lists_(tables, row_subkind::recent_producers, state_part::streams) {}
 
   /// In the order of their last batches.
   [[nodiscard]] v1::RecentProducersRow of(std::uint64_t stream_id) const;
-  [[nodiscard]] std::size_t list_count() const { return lists_.size(); }
-  [[nodiscard]] std::size_t producer_count() const { return count_; }
   void wrote(std::uint64_t stream_id, const producer& who);
   void remove(std::uint64_t stream_id);
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] += count_ * sizeof(producer) * 3 / 2;  // lists have spare capacity
+  }
   status finish_restore() override;
 
 private:

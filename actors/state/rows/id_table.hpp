@@ -24,6 +24,11 @@ public:
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] bool contains(std::uint64_t id) const { return find(id) != nullptr; }
 
+  /// Without what the values point to.
+  [[nodiscard]] std::uint64_t memory_bytes() const {
+    return pages_.size() * (sizeof(page) + 64) + capacity_ * sizeof(T);
+  }
+
   /// Null: there is none.
   [[nodiscard]] const T* find(std::uint64_t id) const {
     const auto found = pages_.find(id / k_page_ids);
@@ -46,7 +51,10 @@ public:
     if (p.has(id)) return *place;
     p.flip(id);
     ++size_;
-    return *p.values.emplace(place);
+    capacity_ -= p.values.capacity();
+    T& added = *p.values.emplace(place);
+    capacity_ += p.values.capacity();
+    return added;
   }
 
   void erase(std::uint64_t id) {
@@ -56,8 +64,10 @@ public:
     p.values.erase(p.values.begin() + p.place_of(id));
     p.flip(id);
     --size_;
+    capacity_ -= p.values.capacity();
+    if (p.values.empty()) return void(pages_.erase(found));
     if (p.values.size() <= p.values.capacity() / 4) p.values.shrink_to_fit();
-    if (p.values.empty()) pages_.erase(found);
+    capacity_ += p.values.capacity();
   }
 
   /// The lowest id that is at least `from`.
@@ -107,6 +117,7 @@ private:
 
   std::map<std::uint64_t, page> pages_;  // by id / k_page_ids
   std::size_t size_ = 0;
+  std::size_t capacity_ = 0;  // of all pages
 };
 
 }  // namespace cairn::actors

@@ -18,8 +18,8 @@ namespace cairn::actors {
 class row_owners final : public state_table {
 public:
   /// `subkind`: of the rows that it saves. `what`: see shared_limit.
-  row_owners(table_list& tables, row_subkind subkind, std::string_view what)
-      : state_table(tables), owners_(tables, subkind), shares_(what) {}
+  row_owners(table_list& tables, row_subkind subkind, state_part part, std::string_view what)
+      : state_table(tables), owners_(tables, subkind, part), shares_(what) {}
 
   /// Replaces the owner. Set k_no_subject when the row is removed.
   void set(std::uint64_t number, subject_id who);

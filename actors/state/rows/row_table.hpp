@@ -25,6 +25,9 @@ struct message_format {
 /// - a std::map with another key. Each value then has its number in `row`, which never changes, and
 ///   both functions take the key before the value.
 ///
+/// If rows have texts or point to messages, `Format::heap_bytes(key, value)` counts those. No
+/// edit() may change its result.
+///
 /// A value declares what is derived, and not saved, as `mutable`. Pure. Owner: one thread at a
 /// time.
 template <class Format>
@@ -34,8 +37,18 @@ public:
   using key = typename rows::key_type;
   using value = typename rows::mapped_type;
 
-  row_table(table_list& tables, row_type type)
-      : state_table(tables, {}, {type}), tables_(tables), type_(type) {}
+  /// Its memory counts towards `part`, with `more_bytes` for each row: its entries in the owner's
+  /// indexes, and the usual size of what edits allocate. Without `loads`, the owner calls
+  /// restore().
+  row_table(table_list& tables, row_type type, state_part part, std::uint64_t more_bytes = 0,
+            bool loads = true)
+      : state_table(
+            tables, {},
+            loads ? std::initializer_list<row_type>{type} : std::initializer_list<row_type>{}),
+        tables_(tables),
+        type_(type),
+        part_(part),
+        more_bytes_(more_bytes) {}
 
   [[nodiscard]] const rows& all() const { return rows_; }
   [[nodiscard]] std::size_t size() const { return rows_.size(); }
@@ -60,7 +73,9 @@ public:
 
   /// Adds or replaces a row.
   value& put(const key& k, value v) {
+    heap_bytes_ -= heap_bytes_of(k);
     rows_[k] = std::move(v);
+    heap_bytes_ += heap_bytes_of(k);
     return edit(k);
   }
   /// @pre it exists.
@@ -77,6 +92,7 @@ public:
   }
   /// Adds an empty row if there is none.
   value& edit_or_add(std::uint64_t number) {
+    static_assert(!k_has_heap, "use put()");
     mark(number);
     return rows_[number];
   }
@@ -84,6 +100,7 @@ public:
   /// Returns the row, if there was one.
   std::optional<value> erase(key k) {
     if (!contains(k)) return std::nullopt;
+    heap_bytes_ -= heap_bytes_of(k);
     std::optional<value> gone(std::move(edit(k)));
     if constexpr (!k_is_numbered) mark(gone->row);
     rows_.erase(k);
@@ -116,6 +133,15 @@ public:
   /// @pre it is empty, or has just been loaded.
   void set_saved(bool is_saved) { is_saved_ = is_saved; }
 
+  void count_memory(state_bytes& to) const override {
+    to[part_] += heap_bytes_ + size() * more_bytes_;
+    if constexpr (k_is_paged) {
+      to[part_] += rows_.memory_bytes();
+    } else {
+      to[part_] += size() * k_node_bytes<rows>;
+    }
+  }
+
   void mark_all_changed() override {
     changed_.clear();
     if (is_saved_) sweep_.start();
@@ -141,29 +167,40 @@ public:
   }
 
   bool restore(row_type /*type*/, std::uint64_t number, std::string_view body) override {
+    key k{};
     if constexpr (k_is_numbered) {
       const std::size_t before = size();
-      return Format::load(number, body, rows_[number]) && size() > before;
+      k = number;
+      if (!Format::load(number, body, rows_[number]) || size() == before) return false;
     } else {
-      key k{};
       value v{};
-      return Format::load(number, body, k, v) && rows_.emplace(std::move(k), std::move(v)).second;
+      if (!Format::load(number, body, k, v) || !rows_.emplace(k, std::move(v)).second) return false;
     }
+    heap_bytes_ += heap_bytes_of(k);
+    return true;
   }
 
 private:
   static constexpr bool k_is_paged = std::is_same_v<rows, id_table<value>>;
   static constexpr bool k_is_numbered = std::is_same_v<key, std::uint64_t>;
+  static constexpr bool k_has_heap = requires { &Format::heap_bytes; };
   /// What Format::save() needs.
   using saved = std::conditional_t<k_is_numbered, value, std::pair<const key, value>>;
 
   void mark(std::uint64_t number, [[maybe_unused]] const saved* now = nullptr) {
     if (!is_saved_) return;
     if constexpr (k_is_numbered) {
-      changed_.insert(number);
+      if (changed_.insert(number).second) tables_.note_changed();
     } else {
-      changed_[number] = now;
+      if (changed_.insert_or_assign(number, now).second) tables_.note_changed();
     }
+  }
+
+  [[nodiscard]] std::uint64_t heap_bytes_of([[maybe_unused]] const key& k) const {
+    if constexpr (k_has_heap) {
+      if (const value* const found = find(k)) return Format::heap_bytes(k, *found);
+    }
+    return 0;
   }
 
   void save(std::uint64_t number, const saved* row, state_rows& to) const {
@@ -177,6 +214,9 @@ private:
 
   table_list& tables_;
   const row_type type_;
+  const state_part part_;
+  const std::uint64_t more_bytes_;
+  std::uint64_t heap_bytes_ = 0;
   bool is_saved_ = true;
   rows rows_;
   // Since they were last taken. If a number does not find its row, with the row; null: erased.

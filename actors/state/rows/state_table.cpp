@@ -31,6 +31,7 @@ state_rows table_list::take_changes(bool all) {
   for (const state_table* const table : tables_)
     table->put_head(rows);
   take_slice(rows);
+  changed_count_ = 0;
   return rows;
 }
 
@@ -74,6 +75,13 @@ status table_list::finish_restore() {
 void table_list::take_due(due_commands& to) {
   for (state_table* const table : tables_)
     table->take_due(to);
+}
+
+state_bytes table_list::memory() const {
+  state_bytes used;
+  for (const state_table* const table : tables_)
+    table->count_memory(used);
+  return used;
 }
 
 }  // namespace cairn::actors

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/state/rows/expiry_time.hpp"
+#include "actors/state/rows/state_bytes.hpp"
 #include "actors/state/rows/state_rows.hpp"
 #include "proto/command.hpp"
 #include "storage/base/result.hpp"
@@ -22,7 +23,7 @@ struct due_commands {
   void add(const proto::command& c) { writes.push_back(proto::encode_write({&c, 1})); }
 };
 
-/// Most tables keep their rows in a row_table, and override at most the last two functions. See
+/// Most tables keep their rows in a row_table, and override at most the last three functions. See
 /// table_list for those with the same names. Pure. Owner: one thread at a time.
 class state_table {
 public:
@@ -38,6 +39,8 @@ public:
                                      std::string_view /*body*/) {
     return false;
   }
+  /// Adds what it holds outside any row_table, in constant time.
+  virtual void count_memory(state_bytes& /*to*/) const {}
   /// Builds what is derived from the rows. Earlier tables have done so.
   [[nodiscard]] virtual status finish_restore() { return {}; }
   /// Adds a bounded number of commands, and adds them again after a while unless they are applied.
@@ -75,6 +78,13 @@ public:
   /// two rows contradict each other.
   [[nodiscard]] status finish_restore();
   void take_due(due_commands& to);
+  /// The sum of all count_memory().
+  [[nodiscard]] state_bytes memory() const;
+
+  /// A row_table has marked one more row for the next checkpoint.
+  void note_changed() { ++changed_count_; }
+  /// Since the last take_changes().
+  [[nodiscard]] std::uint64_t changed_count() const { return changed_count_; }
 
   /// A table has left out a loaded row, because what it belongs to is missing. Checksums rule out
   /// damage, so the cause is a bug. `what` is a literal in the plural.
@@ -89,6 +99,7 @@ private:
   std::array<state_table*, row_type::k_count> head_loaders_{};
   std::array<state_table*, row_type::k_count> row_loaders_{};
   std::map<std::string_view, std::uint64_t> broken_;
+  std::uint64_t changed_count_ = 0;
 };
 
 /// The error for something in a checkpoint that this version does not know.

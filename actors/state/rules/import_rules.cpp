@@ -202,7 +202,7 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
   configure_stream(state, *s, {.compact = saved.settings.compact != 0 && !s->durable ? 1U : 0U},
                    death_kind::retention);
   state.compaction.follow(s->id);
-  state.cursors.put(*s, mark, {});
+  state.cursors.put_mark(*s, mark);
   hold_for_undo(state, *s, mark);
   if (const auto undo = proto::undo_mark::parse(mark)) begin_passing(state, *s, *undo);
   return {};

@@ -1,7 +1,6 @@
 #include "actors/state/rules/life_rules.hpp"
 
 #include "actors/state/rules/run_rules.hpp"
-#include "proto/backup_page.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -102,15 +101,14 @@ void erase_stream(state_tables& state, const stream_row& s) {
 }
 
 void remove_import_mark(state_tables& state, const stream_row& s, death_kind kind) {
-  const auto mark = state.cursors.all().lower_bound({s.id, std::string(proto::k_restore_mark)});
   s.importing = false;
   state.kept.release(s.id);
   state.deaths.report(runs_of(s), kind);
   if (s.is_counted()) state.retention.stored(s);
   state.compaction.follow(s.id);
   ++state.revisions;
-  if (mark != state.cursors.all().end() && mark->first.first == s.id)
-    state.cursors.erase(s, mark->first.second);
+  if (const std::string_view mark = state.cursors.marks().of(s.id); !mark.empty())
+    state.cursors.erase(s, mark);
 }
 
 }  // namespace cairn::actors

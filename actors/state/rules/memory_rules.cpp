@@ -1,36 +1,14 @@
 #include "actors/state/rules/memory_rules.hpp"
 
-#include "actors/state/rows/heap_bytes.hpp"
 #include "actors/state/rules/append_rules.hpp"
-#include "proto/backup_page.hpp"
-
-#include <numeric>
+#include "proto/copy_memory.hpp"
 
 namespace cairn::actors {
 namespace {
 
-/// The bytes of one row with its indexes, and without its texts.
-namespace cost {
-// A receipt takes about 100 bytes. The rest, with the memory outside the budget, is for the second
-// state that a member loads when it catches up.
-constexpr std::uint64_t k_receipt = 160;
-constexpr std::uint64_t k_producer = 256;
-constexpr std::uint64_t k_fence = 72;
-constexpr std::uint64_t k_topic = 320;
-constexpr std::uint64_t k_producer_time = 24;
-constexpr std::uint64_t k_producer_list = 80;
-constexpr std::uint64_t k_listed_producer = 32;
-constexpr std::uint64_t k_compaction = 256;
-constexpr std::uint64_t k_cursor = 112;
-constexpr std::uint64_t k_commit = 192;  // besides its cursor
-constexpr std::uint64_t k_range = 352;
-constexpr std::uint64_t k_transactional_id = 640;
-constexpr std::uint64_t k_aborted_range = 112;
-}  // namespace cost
-
 void grow_by_stream(const state_tables& state, std::string_view name, state_bytes& more) {
   if (state.streams.find(name) == nullptr)
-    more[state_part::streams] += stream_index::k_row_bytes + heap_bytes(name);
+    more[state_part::streams] += cost::k_stream + heap_bytes(name);
 }
 
 // Expiry and retention also take memory, but they are a way to free it.
@@ -117,49 +95,38 @@ void grow_by_consumer(const state_tables& state, const v1::ConsumerCommand& c, s
   more[state_part::rows] = rows * cost::k_range;
 }
 
+/// Nothing: it has records, and so no streams.
+std::optional<proto::backup_page> page_of_streams(const proto::op::restore& call) {
+  auto page = call.positions > 1 ? error{} : proto::decode_page({nullptr, call.page});
+  return page ? std::optional(*std::move(page)) : std::nullopt;
+}
+
 void grow_by_restore(const state_tables& state, const proto::op::restore& call, state_bytes& more) {
-  if (call.positions > 1) return;  // it has records, and so no streams
-  const auto page = proto::decode_page({nullptr, call.page});
+  const auto page = page_of_streams(call);
   if (!page) return;
   for (const proto::saved_stream& saved : page->streams) {
-    if (page->step == proto::restore_step::open) grow_by_stream(state, saved.name, more);
-    if (page->step != proto::restore_step::finish) continue;
-    for (const cursor_info& cursor : saved.cursors)
-      grow_by_cursor(state, state.streams.find(saved.name), cursor.name, more);
+    const stream_row* const s = state.streams.find(saved.name);
+    if (page->step == proto::restore_step::open && s == nullptr)
+      more[state_part::streams] += proto::memory_to_open(saved);
+    if (page->step == proto::restore_step::finish && s != nullptr && s->importing)
+      more[state_part::cursors] += proto::memory_to_finish(saved);
   }
+}
+
+// An upper bound, because a search for the stream's readers would cost as much as the removal.
+void grow_by_removal(const state_tables& state, const proto::command& c, state_bytes& more) {
+  const stream_row* const s = state.streams.find(c.stream);
+  if (s == nullptr) return;
+  const std::uint64_t places = s->cursor_count + state.subscriptions.all().size();
+  more[state_part::removals] =
+      state.streams.topics().partitions_of(s->id) * (cost::k_removal + places * cost::k_place);
 }
 
 }  // namespace
 
-std::uint64_t state_bytes::total() const {
-  return std::accumulate(parts.begin(), parts.end(), std::uint64_t{0});
-}
-
-state_bytes memory_of(const state_tables& state) {
-  const identity_table& identities = state.identities;
-  const range_ledger& ranges = state.subscriptions.ledger();
-  state_bytes used;
-  used[state_part::keys] = identities.key_count() * cost::k_receipt;
-  used[state_part::producers] = identities.producer_count() * cost::k_producer +
-                                identities.producer_receipts() * cost::k_receipt +
-                                identities.fence_count() * cost::k_fence;
-  used[state_part::streams] = state.streams.index().memory_bytes() +
-                              state.streams.topics().all().size() * cost::k_topic +
-                              state.times.size() * cost::k_producer_time +
-                              state.producers.list_count() * cost::k_producer_list +
-                              state.producers.producer_count() * cost::k_listed_producer;
-  used[state_part::cursors] =
-      state.cursors.all().size() * cost::k_cursor + state.cursors.name_bytes();
-  used[state_part::groups] = state.groups.bytes() + state.groups.commit_count() * cost::k_commit;
-  used[state_part::rows] = ranges.count * cost::k_range + ranges.text_bytes;
-  used[state_part::transactions] = state.transactions.all().size() * cost::k_transactional_id +
-                                   state.transactions.aborted().size() * cost::k_aborted_range +
-                                   state.transactions.open_bytes();
-  return used;
-}
-
-state_bytes memory_of_sender(const state_tables& state, const proto::command& first) {
-  state_bytes held = memory_of(state);
+state_bytes memory_of_sender(const state_tables& state, const state_bytes& used,
+                             const proto::command& first) {
+  state_bytes held = used;
   const auto scale = [&held](state_part part, std::uint64_t own, std::uint64_t all) {
     held[part] = held[part] / std::max<std::uint64_t>(all, 1) * own;
   };
@@ -194,7 +161,25 @@ state_bytes growth_by(const state_tables& state, std::span<const proto::command>
   if (const auto* const call = c.as<op::consumer>())
     grow_by_consumer(state, parse_command<v1::ConsumerCommand>(call->body), more);
   if (const auto* const call = c.as<op::restore>()) grow_by_restore(state, *call, more);
+  if (c.may_remove()) grow_by_removal(state, c, more);
   return more;
+}
+
+write_purpose purpose_of(const state_tables& state, const proto::command& first) {
+  using kind = write_purpose::kind;
+  if (const auto* const call = first.as<proto::op::restore>()) {
+    const auto page = page_of_streams(*call);
+    return {page && page->step == proto::restore_step::open ? kind::begins_copy : kind::ends_copy};
+  }
+  const auto* const call = first.as<proto::op::consumer>();
+  if (call == nullptr && first.acks.empty()) return {};
+  const auto c = parse_command<v1::ConsumerCommand>(call != nullptr ? call->body : first.acks);
+  if (c.has_restore()) return {kind::ends_copy};
+  const subscription* const s = state.subscriptions.find({c.name(), c.id()});
+  if (s == nullptr) return {};
+  if (call != nullptr) return {c.has_lease() ? kind::begins_jobs : kind::ordinary, s->id};
+  const bool ends = state.subscriptions.check_all_held(c).ok() && state.subscriptions.ends_any(c);
+  return {ends ? kind::ends_jobs : kind::ordinary, s->id};
 }
 
 }  // namespace cairn::actors

@@ -1,41 +1,32 @@
-// Estimates the memory of the state, and what a write would add to it. Only the leader decides by
-// these figures: applying never asks. Pure.
+// Estimates what a write would add to the memory of the state. Only the leader decides by these
+// figures: applying never asks. Pure.
 #pragma once
 
 #include "actors/state/rules/write_step.hpp"
 
 namespace cairn::actors {
 
-/// The parts of the state that clients can grow beyond the memory of a small node.
-enum class state_part : std::uint8_t {
-  keys,
-  producers,
-  streams,
-  cursors,
-  groups,
-  rows,
-  transactions
-};
-inline constexpr std::array<std::string_view, 7> k_state_part_names{
-    "idempotency keys",      "producers",         "streams", "cursors", "Kafka groups",
-    "rows of subscriptions", "Kafka transactions"};
-
-/// Bytes for each state_part.
-struct state_bytes {
-  std::array<std::uint64_t, k_state_part_names.size()> parts{};
-
-  std::uint64_t& operator[](state_part part) { return parts.at(static_cast<std::size_t>(part)); }
-  [[nodiscard]] std::uint64_t total() const;
-};
-
-/// Takes constant time.
-[[nodiscard]] state_bytes memory_of(const state_tables& state);
-/// How much of that belongs to the subject of this write, or all of it without authentication. The
-/// rows are those of the subscription that the write names.
-[[nodiscard]] state_bytes memory_of_sender(const state_tables& state, const proto::command& first);
-/// What the write would add. That is nothing for a retry, and for any write that frees memory or
-/// disk space.
+/// How much of `used` belongs to the subject of this write, or all of it without authentication.
+/// The rows are those of the subscription that the write names.
+[[nodiscard]] state_bytes memory_of_sender(const state_tables& state, const state_bytes& used,
+                                           const proto::command& first);
+/// What the write would add. That is nothing for a retry. A write that frees memory or disk space
+/// adds at most a removal.
 [[nodiscard]] state_bytes growth_by(const state_tables& state,
                                     std::span<const proto::command> write);
+
+/// What a write is for, where that decides how much memory it may take.
+struct write_purpose {
+  enum class kind : std::uint8_t {
+    ordinary,
+    begins_copy,
+    ends_copy,
+    begins_jobs,
+    ends_jobs,  ///< it stores results, and all its leases are held
+  };
+  kind what = kind::ordinary;
+  std::uint64_t subscription = 0;  ///< of the jobs
+};
+[[nodiscard]] write_purpose purpose_of(const state_tables& state, const proto::command& first);
 
 }  // namespace cairn::actors

@@ -268,6 +268,8 @@ bool control_removals(state_tables& state, const log_control& control) {
         choose_removals(state.kept, state.history.end(), wanted.bytes(), wanted.only_routine())
             .numbers);
   }
+  if (c.has_rows_max() && state.rules() >= proto::k_cluster_version_memory)
+    state.kept.shrink_to(c.rows_max());
   if (c.has_undo_ms()) state.kept.set_undo_ms(c.undo_ms());
   if (!c.has_retention()) return true;
   if (!state.kept.head().has_retention()) state.kept.set_retention(c.retention());  // no change

@@ -25,12 +25,16 @@ namespace cairn::actors {
   return {stream_filter::of(s.id), 0, end, first_offset, end_offset};
 }
 
-/// A table knows only those above it. Its line here is enough to have it saved, loaded, and asked
-/// for due commands. Pure. Owner: one thread at a time.
+/// A table knows only those above it. Its line here is enough to have it saved, loaded, counted
+/// in the memory, and asked for due commands. Pure. Owner: one thread at a time.
 struct state_tables {
   explicit state_tables(const identity_limits& limits) : identities(all, limits) {}
 
   [[nodiscard]] std::uint64_t rules() const { return streams.rules(); }
+  /// About how many rows the next checkpoint would take.
+  [[nodiscard]] std::uint64_t changed_rows() const {
+    return all.changed_count() + streams.index().changed_count();
+  }
 
   death_log deaths;  ///< for this node's readers, since loading
   table_list all;
@@ -42,7 +46,7 @@ struct state_tables {
   head_rows head{all, streams, cursors, defaults};
   break_table breaks{all, streams};
   log_cursor_table log_cursors{all};
-  usage_table usage;
+  usage_table usage{all};
   quota_table quotas{all, streams, usage};
   identity_table identities;
   producer_times times{all};

@@ -28,9 +28,10 @@ bool is_valid_issue(const v1::TokenIssue& wanted) {
 
 access_table::access_table(table_list& tables)
     : state_table(tables),
-      head_(tables, row_subkind::access),
-      rules_(tables, row_subkind::access_rule),
-      tokens_(tables, row_subkind::access_token) {}
+      head_(tables, row_subkind::access, state_part::other),
+      rules_(tables, row_subkind::access_rule, state_part::other),
+      tokens_(tables, row_subkind::access_token, state_part::other,
+              k_node_bytes<decltype(by_expiry_)>) {}
 
 const v1::AccessRow& access_table::head() const {
   const v1::AccessRow* const row = head_.find(0);

@@ -51,11 +51,17 @@ private:
     using rows = std::map<std::string, rule>;
     static std::string save(const std::string& text, const rule& one);
     static bool load(std::uint64_t number, std::string_view body, std::string& text, rule& one);
+    static std::uint64_t heap_bytes(const std::string& text, const rule& /*one*/) {
+      return proto::heap_bytes(text);
+    }
   };
   struct token_format {
     using rows = std::map<std::string, token>;
     static std::string save(const std::string& id, const token& one);
     static bool load(std::uint64_t number, std::string_view body, std::string& id, token& one);
+    static std::uint64_t heap_bytes(const std::string& id, const token& one) {
+      return 2 * proto::heap_bytes(id) + proto::message_bytes(one.saved) - sizeof(one.saved);
+    }
   };
   /// What a patch would really change.
   struct difference {

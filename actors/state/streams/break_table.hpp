@@ -20,7 +20,7 @@ public:
   break_table(table_list& tables, const stream_table& streams)
       : state_table(tables, {row_subkind::breaks}),
         streams_(streams),
-        borders_(tables, row_subkind::border) {}
+        borders_(tables, row_subkind::border, state_part::streams) {}
 
   [[nodiscard]] const v1::BreaksRow& head() const { return head_; }
   [[nodiscard]] const log_jumps& jumps() const { return jumps_; }

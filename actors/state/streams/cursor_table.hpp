@@ -1,6 +1,8 @@
-// The cursors of all streams. Some are offsets of Kafka groups, or marks of restores and redrives.
+// The cursors of all streams. Some are offsets of Kafka groups, or the places of redrives. The mark
+// of a restore counts as one too, but only all() lacks it: see mark_table.
 #pragma once
 
+#include "actors/state/streams/mark_table.hpp"
 #include "actors/state/streams/stream_table.hpp"
 
 namespace cairn::actors {
@@ -27,21 +29,20 @@ public:
 
   /// Both outlive it.
   cursor_table(table_list& tables, const stream_table& streams)
-      : state_table(tables),
+      : state_table(tables, {}, {row_kind::cursor}),
+        tables_(tables),
         streams_(streams),
-        rows_(tables, row_kind::cursor),
-        owners_(tables, row_subkind::cursor_owner, "cursors") {}
+        rows_(tables, row_kind::cursor, state_part::cursors, 0, false),
+        marks_(tables),
+        owners_(tables, row_subkind::cursor_owner, state_part::cursors, "cursors") {}
 
   [[nodiscard]] const cursor_map& all() const { return rows_.all(); }
-  /// The heap_bytes() of all names.
-  [[nodiscard]] std::uint64_t name_bytes() const { return name_bytes_; }
+  [[nodiscard]] const mark_table& marks() const { return marks_; }
   [[nodiscard]] std::uint64_t held_by(subject_id who) const {
     return owners_.shares().held_by(who);
   }
-  /// Null: there is none.
-  [[nodiscard]] const cursor* find(std::uint64_t stream_id, std::string_view name) const {
-    return rows_.find({stream_id, std::string(name)});
-  }
+  /// Null: there is none. A mark has the row 0, like nothing else.
+  [[nodiscard]] const cursor* find(std::uint64_t stream_id, std::string_view name) const;
   /// All cursors of the stream by name, or only `name` if that is not empty.
   [[nodiscard]] std::vector<cursor_info> list(const stream_row& of,
                                               const std::string& name = {}) const;
@@ -52,9 +53,13 @@ public:
   /// Adds or moves a cursor. Returns the number of its row.
   std::uint64_t put(const stream_row& s, std::string_view name, record_offset offset,
                     subject_id owner = k_no_subject);
+  /// @pre the stream has no mark.
+  void put_mark(const stream_row& s, std::string_view name);
   /// Returns the number of its row. @pre it exists.
   std::uint64_t erase(const stream_row& s, std::string_view name);
 
+  void count_memory(state_bytes& to) const override;
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
   status finish_restore() override;
 
 private:
@@ -64,16 +69,23 @@ private:
     using rows = cursor_map;
     static std::string save(const rows::key_type& key, const cursor& one);
     static bool load(std::uint64_t number, std::string_view body, rows::key_type& key, cursor& one);
+    static std::uint64_t heap_bytes(const rows::key_type& key, const cursor& /*one*/) {
+      return proto::heap_bytes(key.second);
+    }
   };
 
+  [[nodiscard]] bool is_mark(std::uint64_t stream_id, std::string_view name) const {
+    return !name.empty() && marks_.of(stream_id) == name;
+  }
   void set_owner(std::uint64_t stream_id, std::uint64_t row, subject_id who);
 
+  table_list& tables_;
   const stream_table& streams_;
   std::uint64_t last_row_ = 0;  // head_rows saves it
   row_table<format> rows_;
+  mark_table marks_;
   row_owners owners_;
   shared_limit stream_shares_{"cursors of this stream"};
-  std::uint64_t name_bytes_ = 0;
 };
 
 }  // namespace cairn::actors

@@ -11,7 +11,7 @@ public:
   static constexpr std::size_t k_defaults_max = 1000;
 
   explicit defaults_table(table_list& tables)
-      : owners_(tables, row_subkind::defaults_owner, "prefixes with defaults") {}
+      : owners_(tables, row_subkind::defaults_owner, state_part::other, "prefixes with defaults") {}
 
   [[nodiscard]] const auto& all() const { return defaults_; }
   /// The settings that a new stream with this name would get.

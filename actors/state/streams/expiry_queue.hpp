@@ -28,6 +28,9 @@ public:
   /// Makes take_due() on this node respect a renewal, even if that never gets into the log.
   void note_read(std::string_view name, unix_ms settled_ms);
   void take_due(due_commands& to) override;
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] += (expiring_.size() + postponed_.size()) * cost::k_expiry;
+  }
 
 private:
   [[nodiscard]] unix_ms durable_expiry_of(const stream_row& s, const expiry_time& now,

@@ -22,7 +22,9 @@ public:
   };
 
   explicit floor_steps(table_list& tables)
-      : state_table(tables), all_(tables, row_subkind::floor_step) {}
+      : state_table(tables),
+        all_(tables, row_subkind::floor_step, state_part::streams, k_node_bytes<decltype(queue_)>) {
+  }
 
   /// Null: its floor is exact. Valid until the next change.
   [[nodiscard]] const lag* find(std::uint64_t stream_id) const { return all_.find(stream_id); }

@@ -12,7 +12,9 @@ class fork_table final : public state_table {
 public:
   /// Both outlive it.
   fork_table(table_list& tables, const stream_index& streams)
-      : state_table(tables), streams_(streams), held_(tables, row_kind::held) {}
+      : state_table(tables),
+        streams_(streams),
+        held_(tables, row_kind::held, state_part::streams, k_node_bytes<decltype(held_names_)>) {}
 
   [[nodiscard]] std::size_t held_count() const { return held_.size(); }
   [[nodiscard]] bool is_held(std::string_view name) const { return held_names_.contains(name); }
@@ -28,6 +30,9 @@ public:
   /// The stream is being deleted. Returns the ids of the streams whose names become free.
   [[nodiscard]] std::vector<std::uint64_t> remove(const stream_row& s, std::uint64_t rules);
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] += fork_counts_.size() * k_node_bytes<decltype(fork_counts_)>;
+  }
   status finish_restore() override;
 
 private:
@@ -40,6 +45,9 @@ private:
     using rows = std::map<std::uint64_t, held_name>;
     static std::string save(const held_name& held);
     static bool load(std::uint64_t id, std::string_view body, held_name& held);
+    static std::uint64_t heap_bytes(std::uint64_t /*id*/, const held_name& held) {
+      return 2 * proto::heap_bytes(held.name);
+    }
   };
 
   const stream_index& streams_;

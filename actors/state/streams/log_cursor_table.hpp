@@ -29,7 +29,7 @@ public:
   using by_name = std::map<std::string, cursor, std::less<>>;
 
   explicit log_cursor_table(table_list& tables)
-      : state_table(tables), cursors_(tables, row_subkind::log_cursor) {}
+      : state_table(tables), cursors_(tables, row_subkind::log_cursor, state_part::other) {}
 
   [[nodiscard]] const by_name& all() const { return cursors_.all(); }
 
@@ -49,6 +49,9 @@ private:
     using rows = by_name;
     static std::string save(const std::string& name, const cursor& one);
     static bool load(std::uint64_t number, std::string_view body, std::string& name, cursor& one);
+    static std::uint64_t heap_bytes(const std::string& name, const cursor& /*one*/) {
+      return proto::heap_bytes(name);
+    }
   };
 
   [[nodiscard]] append_outcome set(const v1::ConsumerCommand& c, subject_id who,

@@ -31,7 +31,10 @@ public:
   static constexpr std::size_t k_quotas_max = 1000;
 
   quota_table(table_list& tables, const stream_table& streams, const usage_table& usage)
-      : state_table(tables), streams_(streams), usage_(usage), rows_(tables, row_subkind::quota) {}
+      : state_table(tables),
+        streams_(streams),
+        usage_(usage),
+        rows_(tables, row_subkind::quota, state_part::other) {}
 
   [[nodiscard]] bool empty() const { return rows_.size() == 0; }
   [[nodiscard]] std::vector<quota_info> list() const;

@@ -10,7 +10,8 @@ namespace cairn::actors {
 /// Invariant: check_setting() accepts every value. Pure. Owner: one thread at a time.
 class settings_table {
 public:
-  explicit settings_table(table_list& tables) : rows_(tables, row_subkind::settings) {}
+  explicit settings_table(table_list& tables)
+      : rows_(tables, row_subkind::settings, state_part::other) {}
 
   [[nodiscard]] const set_values& values() const;
 

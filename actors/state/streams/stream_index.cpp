@@ -1,6 +1,6 @@
 #include "actors/state/streams/stream_index.hpp"
 
-#include "actors/state/rows/heap_bytes.hpp"
+#include "actors/state/rows/state_bytes.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -23,17 +23,15 @@ stream_row& stream_index::add(std::uint64_t id, std::string_view name) {
 }
 
 void stream_index::measure(const stream_row& s) {
-  // Some settings give the stream a row in another table.
-  constexpr std::uint64_t k_expiry_bytes = 48;
-  constexpr std::uint64_t k_compaction_bytes = 256;
-  std::uint64_t bytes = k_row_bytes + heap_bytes(s.name);
-  if (s.limited) bytes += sizeof(stream_row::limits) + sizeof(void*);
-  if (s.settings().expire_ms != 0 || (s.durable && s.limited)) bytes += k_expiry_bytes;
-  if (s.settings().compact != 0) bytes += k_compaction_bytes;
-  if (s.durable) {
-    bytes += sizeof(stream_row::protocol) + heap_bytes(s.durable->content_type) +
-             heap_bytes(s.durable->last_seq);
-  }
+  constexpr std::uint64_t k_index_bytes = 40;
+  static_assert(cost::k_stream == proto::allocated_bytes(sizeof(stream_row)) + k_index_bytes);
+  static_assert(cost::k_limits == proto::allocated_bytes(sizeof(stream_row::limits)));
+  static_assert(cost::k_durable == proto::allocated_bytes(sizeof(stream_row::protocol)));
+  std::uint64_t bytes = cost::k_stream + heap_bytes(s.name);
+  if (s.limited) bytes += cost::k_limits;
+  if (s.durable)
+    bytes +=
+        cost::k_durable + heap_bytes(s.durable->content_type) + heap_bytes(s.durable->last_seq);
   memory_bytes_ -= s.memory_bytes;
   s.memory_bytes = static_cast<std::uint16_t>(std::min<std::uint64_t>(bytes, UINT16_MAX));
   memory_bytes_ += s.memory_bytes;

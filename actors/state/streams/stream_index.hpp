@@ -15,8 +15,6 @@ namespace cairn::actors {
 class stream_index {
 public:
   using in_order = name_index<stream_row>;
-  /// The memory of a stream with a short name and the usual settings, with its index entries.
-  static constexpr std::uint64_t k_row_bytes = sizeof(stream_row) + 48;
 
   [[nodiscard]] std::size_t size() const { return by_id_.size(); }
   /// Null: there is none.
@@ -45,6 +43,7 @@ public:
     return const_cast<stream_row&>(s);
   }
   void erase(const stream_row& s);
+  [[nodiscard]] std::size_t changed_count() const { return changed_.size(); }
 
   /// An estimate for all streams. It is not replicated, so no outcome may depend on it.
   [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }

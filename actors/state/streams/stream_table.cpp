@@ -6,7 +6,7 @@ namespace cairn::actors {
 
 stream_table::stream_table(table_list& tables)
     : state_table(tables, {}, {row_kind::stream}),
-      owners_(tables, row_subkind::stream_owner, "streams"),
+      owners_(tables, row_subkind::stream_owner, state_part::streams, "streams"),
       topics_(tables),
       steps_(tables),
       forks_(tables, index_),

@@ -126,6 +126,9 @@ public:
     return std::exchange(event_bytes_, event_bytes_ + bytes);
   }
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] += index_.memory_bytes();
+  }
   void mark_all_changed() override { index_.mark_all_changed(); }
   void take_slice(state_rows& to) override { index_.take_slice(to); }
   bool restore(row_type type, std::uint64_t id, std::string_view body) override;

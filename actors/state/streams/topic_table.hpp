@@ -14,7 +14,7 @@ public:
   using by_stream_id = std::map<std::uint64_t, row_ptr>;
 
   explicit topic_table(table_list& tables)
-      : state_table(tables), rows_(tables, row_subkind::topic) {}
+      : state_table(tables), rows_(tables, row_subkind::topic, state_part::streams) {}
 
   [[nodiscard]] const by_stream_id& all() const { return rows_.all(); }
   /// Null: the stream has no row.
@@ -35,6 +35,10 @@ public:
   void spare_stream(std::uint64_t stream_id, std::optional<std::uint64_t> from);
   void remove(std::uint64_t stream_id);
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] += spared_floors_.size() * (k_node_bytes<decltype(spared_floors_)> +
+                                                        k_node_bytes<decltype(spared_)>);
+  }
   status finish_restore() override;
 
 private:
@@ -42,6 +46,9 @@ private:
     using rows = by_stream_id;
     static std::string save(const row_ptr& row);
     static bool load(std::uint64_t number, std::string_view body, row_ptr& row);
+    static std::uint64_t heap_bytes(std::uint64_t /*number*/, const row_ptr& row) {
+      return proto::message_bytes(*row);
+    }
   };
 
   /// False: one of its streams was spared already.

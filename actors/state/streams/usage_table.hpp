@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/state/rows/id_table.hpp"
+#include "actors/state/rows/state_table.hpp"
 #include "actors/state/streams/stream_row.hpp"
 
 namespace cairn::actors {
@@ -21,8 +22,10 @@ struct stream_measure {
 
 /// Neither replicated nor saved, so no outcome may depend on it. The usage_meter fills it.
 /// Pure. Owner: one thread at a time.
-class usage_table {
+class usage_table final : public state_table {
 public:
+  explicit usage_table(table_list& tables) : state_table(tables) {}
+
   /// False: of() may count records that were absent before this state was loaded.
   [[nodiscard]] bool is_measured() const { return is_measured_; }
   /// The last measurement plus later appends.
@@ -47,6 +50,11 @@ public:
   }
   void remove(const stream_row& s) { set(s, {}); }
   void set_measured() { is_measured_ = true; }
+
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] +=
+        absent_.memory_bytes() + moved_.memory_bytes() + tombstones_.memory_bytes();
+  }
 
 private:
   using figures = id_table<stream_usage>;

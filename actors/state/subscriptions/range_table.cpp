@@ -1,6 +1,5 @@
 #include "actors/state/subscriptions/range_table.hpp"
 
-#include "actors/state/rows/heap_bytes.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/checksum.hpp"
 

@@ -66,6 +66,13 @@ v1::SubscriptionRow subscription::saved() const {
   return row;
 }
 
+std::uint64_t subscription::memory_bytes() const {
+  constexpr std::uint64_t k_usual_bytes = 1536;  // its settings, `saved_` and the table's indexes
+  constexpr std::uint64_t k_passed_bytes = 80;
+  return sizeof(subscription) + k_usual_bytes +
+         static_cast<std::uint64_t>(row_.passed_size()) * k_passed_bytes;
+}
+
 void subscription::mark_all_changed() {
   saved_.clear();
   ranges_.mark_all_changed();

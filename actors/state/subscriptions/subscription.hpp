@@ -142,6 +142,9 @@ public:
   }
   /// Call it before the subscription is destroyed.
   void clear() { ranges_.clear(); }
+  /// An estimate of its memory without the ranges.
+  [[nodiscard]] std::uint64_t memory_bytes() const;
+  std::uint64_t counted_bytes = 0;  ///< the memory_bytes() that its table has last seen
 
 private:
   /// How a lease has failed.

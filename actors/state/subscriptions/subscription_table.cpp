@@ -229,6 +229,7 @@ subscription& subscription_table::add(std::uint64_t id, v1::SubscriptionRow row)
 }
 
 void subscription_table::remove(subscription& s) {
+  counted_bytes_ -= s.counted_bytes;
   const v1::SubscriptionRow row = s.saved();
   const std::uint64_t id = s.id;
   s.clear();
@@ -244,6 +245,18 @@ void subscription_table::remove(subscription& s) {
 void subscription_table::file(subscription& s) {
   if (!s.is_behind()) selectors_.of(s.settings()).caught_up.insert(s.id);
   with_tasks_.insert(s.id);
+  measure(s);
+}
+
+void subscription_table::measure(subscription& s) {
+  counted_bytes_ -= std::exchange(s.counted_bytes, s.memory_bytes());
+  counted_bytes_ += s.counted_bytes;
+}
+
+void subscription_table::count_memory(state_bytes& to) const {
+  to[state_part::other] += counted_bytes_;
+  to[state_part::rows] += ledger_.count * cost::k_range + ledger_.text_bytes +
+                          ledger_.gaps * sizeof(proto::gap_list::gap);
 }
 
 status subscription_table::check_all_held(const ConsumerCommand& c) const {
@@ -312,8 +325,11 @@ void subscription_table::removed(std::string_view stream, std::uint64_t stream_i
 void subscription_table::for_each_reader(std::string_view stream,
                                          const std::function<void(subscription&)>& visit) {
   selectors_.for_each(stream, [&](const selector_index::group& group) {
-    for (const std::uint64_t id : group.members)
-      visit(*by_id_.at(id));
+    for (const std::uint64_t id : group.members) {
+      subscription& reader = *by_id_.at(id);
+      visit(reader);
+      measure(reader);
+    }
   });
 }
 

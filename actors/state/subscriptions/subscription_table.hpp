@@ -76,6 +76,7 @@ public:
   [[nodiscard]] bool save_ranges(backup_place& place, std::uint64_t log_end,
                                  v1::SavedConsumers& to) const;
 
+  void count_memory(state_bytes& to) const override;
   void mark_all_changed() override;
   void take_slice(state_rows& to) override;
   bool restore(row_type type, std::uint64_t number, std::string_view body) override;
@@ -101,6 +102,7 @@ private:
   void remove(subscription& s);
   /// Brings the indexes up to date after a change.
   void file(subscription& s);
+  void measure(subscription& s);
 
   // subscription_backup.cpp
   /// Puts the ranges that the command at `position` has touched into the journal.
@@ -124,6 +126,7 @@ private:
   std::vector<std::pair<std::uint64_t, range>> restored_;  // with their subscription
   std::deque<range_change> journal_;  // by position; has all changes from journal_from_ on
   std::uint64_t journal_from_ = 0;
+  std::uint64_t counted_bytes_ = 0;  // of all subscriptions
 };
 
 }  // namespace cairn::actors

@@ -529,12 +529,15 @@ void compaction_table::remove(std::uint64_t stream_id) {
   const auto gone = entries_.erase(stream_id);
   if (!gone) return;
   if (const auto queued_ms = gone->queued_ms) queue_.erase({*queued_ms, stream_id});
+  later_slices_ -= static_cast<std::uint64_t>(gone->later_slices);
   unfinished_.erase(stream_id);
   held_.erase(stream_id);
   streams_.spare_stream(stream_id, std::nullopt);
 }
 
 void compaction_table::requeue(std::uint64_t id, const entry& e) {
+  const int slices = std::max(e.row.slices_size() - 1, 0);
+  later_slices_ += static_cast<std::uint64_t>(slices - std::exchange(e.later_slices, slices));
   const stream_settings& settings = streams_.find(id)->settings();
   std::optional<unix_ms> due_ms;
   if (!e.row.slices().empty()) due_ms = dirty_due_ms(e.row, settings, e.limits);

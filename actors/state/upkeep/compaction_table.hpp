@@ -44,7 +44,7 @@ public:
         streams_(streams),
         transactions_(transactions),
         history_(history),
-        entries_(tables, row_subkind::compaction) {}
+        entries_(tables, row_subkind::compaction, state_part::streams, k_goals_bytes) {}
 
   /// By stream id. Each value has its v1::CompactionRow in `row`.
   [[nodiscard]] const auto& all() const { return entries_.all(); }
@@ -104,16 +104,23 @@ public:
     on_forget_ = std::move(watcher);
   }
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] += later_slices_ * (sizeof(v1::CompactionRow::Slice) + 32);
+  }
   void put_head(state_rows& to) const override;
   bool restore(row_type type, std::uint64_t number, std::string_view body) override;
   /// Gives the streams their settings after the first five, which these rows have.
   status finish_restore() override;
 
 private:
+  /// What a row has allocated after its first round, with its places in the queues.
+  static constexpr std::uint64_t k_goals_bytes = 368;
+
   struct entry {
     v1::CompactionRow row{};
     mutable proto::dirty_limits limits{};        // of its topic
     mutable std::optional<unix_ms> queued_ms{};  // its place in queue_
+    mutable int later_slices = 0;                // its part of later_slices_
   };
   struct format {
     using rows = std::map<std::uint64_t, entry>;
@@ -153,7 +160,8 @@ private:
   // Derived from the rows.
   std::set<std::pair<unix_ms, std::uint64_t>> queue_;  // streams with work, by when it is due
   std::set<std::uint64_t> unfinished_;
-  std::set<std::uint64_t> held_;  // all are unfinished
+  std::set<std::uint64_t> held_;    // all are unfinished
+  std::uint64_t later_slices_ = 0;  // of all rows, without the first of each
 };
 
 }  // namespace cairn::actors

@@ -55,8 +55,8 @@ public:
 
   explicit history_table(table_list& tables)
       : state_table(tables, {row_subkind::history}),
-        packs_(tables, row_subkind::pack),
-        trash_(tables, row_subkind::trash) {}
+        packs_(tables, row_subkind::pack, state_part::other),
+        trash_(tables, row_subkind::trash, state_part::other) {}
 
   [[nodiscard]] const v1::HistoryRow& head() const { return head_; }
   /// By their first position.
@@ -91,6 +91,9 @@ private:
     using rows = std::map<std::uint64_t, pack_row>;
     static std::string save(const pack_row& pack);
     static bool load(std::uint64_t number, std::string_view body, pack_row& pack);
+    static std::uint64_t heap_bytes(std::uint64_t /*number*/, const pack_row& pack) {
+      return proto::message_bytes(*pack);
+    }
   };
   struct trash_format : message_format<v1::TrashRow> {
     static bool load(std::uint64_t job, std::string_view body, v1::TrashRow& row);

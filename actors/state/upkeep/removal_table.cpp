@@ -15,6 +15,13 @@ std::uint64_t weight_of_removal(const v1::RemovalRow& row) {
   return 1 + row.ByteSizeLong() / 2048 + static_cast<std::uint64_t>(row.streams_size()) / 4;
 }
 
+std::uint64_t memory_of_removal(const v1::RemovalRow& row) {
+  constexpr std::uint64_t k_index_bytes = 176;
+  constexpr std::uint64_t k_stream_index_bytes = 96;
+  return proto::message_bytes(row) + k_index_bytes +
+         static_cast<std::uint64_t>(row.streams_size()) * k_stream_index_bytes;
+}
+
 bool is_trim(const v1::RemovalRow& row) {
   return row.kind() == v1::RemovalRow::TRIM && row.streams_size() == 1;
 }
@@ -134,6 +141,25 @@ bool removal_table::has_lost_rows(std::uint64_t copy_id) const {
          !std::ranges::all_of(own->rows(), [this](auto number) { return rows_.contains(number); });
 }
 
+std::optional<std::vector<std::uint64_t>> removal_table::numbers_under(std::string_view prefix,
+                                                                       std::size_t most) const {
+  if (of_cluster_.size() > most) return std::nullopt;
+  std::vector numbers(std::from_range, of_cluster_);
+  // The index has the names of topics, not of their partitions.
+  prefix = prefix.substr(0, prefix.find(k_partition_mark));
+  for (auto it = by_name_.lower_bound({prefix, 0});
+       it != by_name_.end() && it->first.starts_with(prefix); ++it) {
+    if (numbers.size() == most) return std::nullopt;
+    numbers.push_back(it->second);
+  }
+  std::ranges::sort(numbers);
+  return numbers;
+}
+
+unix_ms removal_table::complete_from_ms() const {
+  return after_ended_.empty() ? 0 : rows_.at(*after_ended_.rbegin())->time_ms();
+}
+
 bool removal_table::has_row_at(std::uint64_t position) const {
   const auto row = first_from(position);
   return row != all().end() && row->second->position() == position;
@@ -236,6 +262,9 @@ void removal_table::index_row(std::uint64_t number, const v1::RemovalRow& row, b
       floor_counts_.erase(s.floor_position());
   }
   if (row.streams().empty()) relist(of_cluster_, number, adds);
+  if (!row.streams().empty()) relist(by_name_, std::pair(name_of_removal(row), number), adds);
+  if (number > 1 && !rows_.contains(number - 1)) relist(after_ended_, number, adds);
+  recount(memory_bytes_.at(is_held(number) ? 1 : 0), memory_of_removal(row), adds);
   if (row.kind() == v1::RemovalRow::GONE) recount(gone_count_, 1, adds);
   if (is_trim(row)) index_trim(row.streams(0).id(), number, adds);
   if (!is_held(number)) queue_row(number, row, adds);
@@ -255,7 +284,6 @@ void removal_table::index_trim(std::uint64_t stream_id, std::uint64_t number, bo
 void removal_table::queue_row(std::uint64_t number, const v1::RemovalRow& row, bool adds) {
   const std::pair place(std::max(row.index(), row.renewed_index()), number);
   relist(ordinary_, place, adds);
-  if (!row.streams().empty()) relist(by_name_, std::pair(name_of_removal(row), number), adds);
   if (is_trim(row)) {
     const auto later = trims_.upper_bound({row.streams(0).id(), number});
     relist(routine_, number, adds && later != trims_.end() && later->first == row.streams(0).id());
@@ -274,7 +302,11 @@ void removal_table::queue_row(std::uint64_t number, const v1::RemovalRow& row, b
 
 void removal_table::add(v1::RemovalRow row) {
   add_for_merge(std::move(row));
-  while (weight_ > rows_max_)
+  shrink_to(rows_max_);
+}
+
+void removal_table::shrink_to(std::uint64_t weight) {
+  while (weight_ > weight)
     end(next_above_limit());
 }
 
@@ -300,15 +332,22 @@ std::uint64_t removal_table::next_above_limit() const {
   const v1::RemovalRow& row = *rows_.at(oldest);
   if (row.streams().empty() || streams_.rules() < proto::k_cluster_version_breaks) return oldest;
   // An undo takes the newest removal of a name, so an older one must not outlive it.
-  return by_name_.lower_bound({name_of_removal(row), 0})->second;
+  auto first = by_name_.lower_bound({name_of_removal(row), 0});
+  while (is_held(first->second))  // at least `oldest` is not
+    ++first;
+  return first->second;
 }
 
 void removal_table::count_hold(std::uint64_t number, const v1::UndoHold& by, bool adds) {
   if (by.is_merge() && recount(merged_[number], 1, adds) == 0) merged_.erase(number);
   const std::uint64_t holds = recount(hold_counts_[number], 1, adds);
   if (holds == 0) hold_counts_.erase(number);
-  if (const row_ptr* const row = rows_.find(number); row != nullptr && holds == (adds ? 1 : 0))
-    queue_row(number, **row, !adds);
+  const row_ptr* const row = rows_.find(number);
+  if (row == nullptr || holds != (adds ? 1 : 0)) return;
+  queue_row(number, **row, !adds);
+  const std::uint64_t bytes = memory_of_removal(**row);
+  recount(memory_bytes_[0], bytes, !adds);
+  recount(memory_bytes_[1], bytes, adds);
 }
 
 void removal_table::add_to_hold(v1::UndoHold& own, std::uint64_t number) {
@@ -420,6 +459,7 @@ void removal_table::end(std::uint64_t number) {
     const row_ptr row = rows_.at(number);
     rows_.erase(number);
     index_row(number, *row, false);
+    if (rows_.contains(number + 1)) after_ended_.insert(number + 1);
     report_deaths(*row);
     std::set<std::uint64_t> oldest;  // of what is left of its streams
     for (const v1::KeptStream& s : row->streams()) {
@@ -479,6 +519,11 @@ void removal_table::end_lost(const std::function<bool(const v1::RemovalRow&)>& h
     if (!is_held(number) || have_lost(*it->second)) end(number);
     it = all().upper_bound(number);
   }
+}
+
+void removal_table::count_memory(state_bytes& to) const {
+  to[state_part::removals] += memory_bytes_[0];
+  to[state_part::other] += memory_bytes_[1];
 }
 
 void removal_table::put_head(state_rows& to) const {

@@ -51,8 +51,8 @@ public:
       : state_table(tables, {row_subkind::removals}),
         streams_(streams),
         deaths_(deaths),
-        rows_(tables, row_subkind::removal),
-        holds_(tables, row_subkind::undo_hold) {}
+        rows_(tables, row_subkind::removal, state_part::removals),
+        holds_(tables, row_subkind::undo_hold, state_part::other, k_hold_bytes) {}
 
   [[nodiscard]] const v1::RemovalsRow& head() const { return head_; }
   [[nodiscard]] const by_number& all() const { return rows_.all(); }
@@ -77,6 +77,15 @@ public:
   [[nodiscard]] bool has_lost_rows(std::uint64_t copy_id) const;
   /// By the id of the copy.
   [[nodiscard]] const std::map<std::uint64_t, v1::UndoHold>& holds() const { return holds_.all(); }
+
+  /// The rising numbers of the rows that may have a stream with the prefix, and of those about the
+  /// cluster. Nothing: they are more than `most`.
+  [[nodiscard]] std::optional<std::vector<std::uint64_t>> numbers_under(std::string_view prefix,
+                                                                        std::size_t most) const;
+  /// The time of the newest row whose predecessor has ended. 0: there is none.
+  [[nodiscard]] unix_ms complete_from_ms() const;
+  /// How many rows the ordinary ones count as.
+  [[nodiscard]] std::uint64_t weight() const { return weight_; }
 
   [[nodiscard]] bool has_row_at(std::uint64_t position) const;
   [[nodiscard]] bool has_rows_of(std::uint64_t stream_id) const;
@@ -112,6 +121,8 @@ public:
   void add(v1::RemovalRow row);
   /// Likewise, but no row ends before the merge holds it.
   void add_for_merge(v1::RemovalRow row);
+  /// Ends ordinary rows in the same order, until they count as at most so many.
+  void shrink_to(std::uint64_t weight);
   void end_through(log_index entry);
   void end_named(const v1::NamedRemovals& named);
   /// Ends these ordinary rows, and sets `freed_at`.
@@ -132,11 +143,15 @@ public:
   /// All members must have the same. Only tests change it.
   void set_rows_max(std::uint64_t count) { rows_max_ = count; }
 
+  void count_memory(state_bytes& to) const override;
   void put_head(state_rows& to) const override;
   bool restore(row_type type, std::uint64_t number, std::string_view body) override;
   status finish_restore() override;
 
 private:
+  /// A hold's list of rows, and its entries in the indexes.
+  static constexpr std::uint64_t k_hold_bytes = 192;
+
   struct format {
     using rows = by_number;
     static std::string save(const row_ptr& row) { return row->SerializeAsString(); }
@@ -178,7 +193,10 @@ private:
   std::set<std::pair<std::uint64_t, std::uint64_t>> trims_;  // like the keys of by_stream_
   std::set<std::uint64_t> of_cluster_;
   std::map<std::uint64_t, std::uint64_t> floor_counts_;  // of by_stream_, by floor_position
+  std::set<std::pair<std::string_view, std::uint64_t>> by_name_;  // views into the rows
+  std::set<std::uint64_t> after_ended_;  // the rows whose predecessor has ended
   std::uint64_t gone_count_ = 0;
+  std::array<std::uint64_t, 2> memory_bytes_{};  // of the ordinary rows, and of the held ones
   // From the holds.
   std::map<std::uint64_t, std::uint64_t> hold_counts_;         // by the number of the row
   std::map<std::uint64_t, std::uint64_t> merged_;              // likewise, only those of merges
@@ -186,7 +204,6 @@ private:
   // From the ordinary rows.
   queue ordinary_;
   std::set<std::uint64_t> routine_;
-  std::set<std::pair<std::string_view, std::uint64_t>> by_name_;  // views into the rows
   std::map<std::string, share> shares_;
   std::set<std::pair<std::uint64_t, std::string>> by_weight_;  // of shares_
   std::uint64_t weight_ = 0;

@@ -76,6 +76,7 @@ void retention_table::start_over(const stream_row& s) {
 void retention_table::remove(const stream_row& s) {
   if (const auto gone = entries_.erase(s.id)) {
     dequeue(s.id, *gone);
+    slices_ -= static_cast<std::uint64_t>(gone->slices);
     streams_.set_counted(s, false);
   }
 }
@@ -101,6 +102,8 @@ void retention_table::dequeue(std::uint64_t stream_id, const entry& e) {
 
 void retention_table::requeue(const stream_row& s, const entry& e) {
   const v1::RetentionCount& count = e.row.count();
+  const int slices = count.slices_size();
+  slices_ += static_cast<std::uint64_t>(slices - std::exchange(e.slices, slices));
   const bool has_news = e.row.counted_ms() == 0 || s.next_offset > count.end_offset();
   if (!e.queued_ms && !(has_news && may_be_over_limit(s, count))) return;
   // A Kafka consumer needs time to fetch the earliest offset that it was told.

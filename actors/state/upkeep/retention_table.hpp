@@ -20,7 +20,7 @@ public:
         streams_(streams),
         transactions_(transactions),
         compaction_(compaction),
-        entries_(tables, row_subkind::retention) {}
+        entries_(tables, row_subkind::retention, state_part::streams, k_count_bytes) {}
 
   [[nodiscard]] bool counts(std::uint64_t stream_id) const { return entries_.contains(stream_id); }
 
@@ -39,12 +39,19 @@ public:
   /// It changes nothing that is replicated.
   [[nodiscard]] std::vector<std::shared_ptr<const retention_task>> find_tasks(unix_ms log_ms);
 
+  void count_memory(state_bytes& to) const override {
+    to[state_part::streams] += slices_ * (sizeof(v1::RetentionCount::Slice) + 32);
+  }
   status finish_restore() override;
 
 private:
+  /// The count in a row without its slices, and its place in queue_.
+  static constexpr std::uint64_t k_count_bytes = 176;
+
   struct entry {
     v1::RetentionRow row{};
     mutable std::optional<unix_ms> queued_ms{};  // its place in queue_
+    mutable int slices = 0;                      // its part of slices_
   };
   struct format {
     using rows = std::map<std::uint64_t, entry>;
@@ -64,6 +71,7 @@ private:
   row_table<format> entries_;
   std::set<std::pair<unix_ms, std::uint64_t>> queue_;  // derived: by when a count is due
   std::pair<unix_ms, std::uint64_t> offered_;          // the last one that find_tasks() has seen
+  std::uint64_t slices_ = 0;                           // of all counts
 };
 
 }  // namespace cairn::actors

@@ -199,9 +199,8 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
 
 // The copy is committed, so readers may see it at once, although the log is still behind.
 //
-// They need the old state until the new one is loaded, and the memory may not hold both. So the
-// new manifest is written first. If the node then runs out of memory, its next start loads only the
-// copy.
+// The new manifest is written first. If the node ends while it loads the copy, its next start then
+// loads only that.
 status catch_up_copy::finish() {
   CAIRN_CHECK(!writer_ && !state_writer_, "a file of the copy is unfinished");
   const stream_files& disk = files_.disk();
@@ -228,13 +227,10 @@ status catch_up_copy::finish() {
   };
   const status saved = disk.write_manifest(*next);
   if (!saved && saved.code() != errc::disk_full) return in_doubt(saved);
-  state = disk.read_state({&state_, 1});
-  if (state) edit.saved = (*state)->applied();  // with the fields that depend on other rows
-  if (!state || !store_.streams->replace(std::move(*state), next->tables)) {
+  if (const status loaded = load_state(next->tables, *edit.saved); !loaded) {
     // Even a write that has failed may have replaced the manifest.
     const status undone = disk.write_manifest(files_.content());
-    if (!undone) return in_doubt(undone);
-    return state ? k_overtaken : state.error();
+    return undone ? loaded : in_doubt(undone);
   }
   files_.apply(edit);
   state_ = {};
@@ -244,6 +240,28 @@ status catch_up_copy::finish() {
   store_.tell(stream_event::kind::copied,
               fmt::format("copied the streams up to position {}", at.next_position.value()));
   return {};
+}
+
+// Readers use the old state until the new one is loaded, unless the memory cannot hold both.
+status catch_up_copy::load_state(const table_files& tables, applied_point& at) {
+  const auto read = [&] {
+    auto state = files_.disk().read_state({&state_, 1});
+    if (state) at = (*state)->applied();  // with the fields that depend on other rows
+    return state;
+  };
+  applied_streams& streams = *store_.streams;
+  if (streams.memory.fits_beside(streams.memory_used(), state_.bytes)) {
+    auto state = read();
+    if (!state) return state.error();
+    return streams.replace(*std::move(state), tables) ? status() : k_overtaken;
+  }
+  const auto read_or_end = [&] {
+    auto state = read();
+    // The old state is gone, and only a new start can bring one back.
+    CAIRN_CHECK(state.ok(), "cannot load the copied state: {}", state.error().detail);
+    return *std::move(state);
+  };
+  return streams.reload(state_.index, read_or_end, tables) ? status() : k_overtaken;
 }
 
 void catch_up_copy::failed(const error& why, bool) {

@@ -43,6 +43,7 @@ private:
   [[nodiscard]] status take_size(const wire::copy_answer& answer);
   [[nodiscard]] status take_state(const wire::copy_answer& answer);
   [[nodiscard]] status finish();
+  [[nodiscard]] status load_state(const table_files& tables, applied_point& at);
 
   room_copy& room_;
   const std::function<void()> replaced_;

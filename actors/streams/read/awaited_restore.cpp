@@ -12,10 +12,7 @@ constexpr std::size_t k_restore_search_streams = 4096;
 
 /// Empty: the stream is missing or finished.
 std::string_view mark_of(const stream_state& state, const stream_row* s) {
-  if (s == nullptr || !s->importing) return {};
-  const auto mark = state.all_cursors().lower_bound({s->id, std::string(proto::k_restore_mark)});
-  if (mark == state.all_cursors().end() || mark->first.first != s->id) return {};
-  return mark->first.second;
+  return s == nullptr ? std::string_view() : state.tables().cursors.marks().of(s->id);
 }
 
 /// The mark of a restore ends in a checksum, as in "_restore/00f3a9c4d1e07b52". The marks of undos,
@@ -26,20 +23,16 @@ bool is_filled_by_restore(const stream_state& state, const stream_row* s) {
                                                  proto::k_restore_mark.size()) == std::string::npos;
 }
 
-/// Marks are cursors, which are sorted by stream id. A restore creates all its streams except
-/// 'default', so they have the highest ids, and the search begins there.
 bool has_unfinished_restore(const stream_state& state, const consumer_page::filter* readable) {
   const auto counts = [&](const stream_row* s) {
     return is_filled_by_restore(state, s) && (readable == nullptr || (*readable)(s->name, false));
   };
-  const auto& cursors = state.all_cursors();
-  auto end = cursors.end();
-  for (std::size_t i = 0; i < k_restore_search_streams && end != cursors.begin(); ++i) {
-    const std::uint64_t id = std::prev(end)->first.first;
-    if (counts(state.find(id))) return true;
-    end = cursors.lower_bound({id, std::string()});
+  const mark_table& marks = state.tables().cursors.marks();
+  auto id = marks.first_from(0);
+  for (std::size_t i = 0; i < k_restore_search_streams && id; ++i, id = marks.first_from(*id + 1)) {
+    if (counts(state.find(*id))) return true;
   }
-  return counts(state.find(k_default_stream));
+  return false;
 }
 
 /// If the prefix has too many streams to look at, any unfinished restore counts.

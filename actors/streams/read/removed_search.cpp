@@ -19,7 +19,7 @@ using storage::run;
 error removal_has_ended() {
   return {errc::not_found,
           "too late: the removed records are no longer kept. The time of undo_ms has passed, or "
-          "the cluster needed the disk space, or had to erase them"};
+          "the cluster needed the disk space or the memory, or had to erase them"};
 }
 
 const v1::KeptStream* stream_in(const v1::RemovalRow& row, std::uint64_t id) {
@@ -153,14 +153,24 @@ private:
 
   void list(std::string_view prefix, std::uint64_t from) {
     v1::SavedRemovals found;
+    bool may_be_few = !prefix.empty();
     const auto look = [&](const stream_state& state, const auto&) {
       const auto& all = state.kept().all();
       found.set_has_lost_packs(state.history().has_lost_packs());
-      auto next = all.lower_bound(from);
+      page_.time_ms = state.kept().complete_from_ms();
+      // A merge lists each of its names several times, so a narrow prefix must cost only its rows.
+      const auto few = std::exchange(may_be_few, false)
+                           ? state.kept().numbers_under(prefix, k_look_rows)
+                           : std::nullopt;
+      const auto first_from = [&](std::uint64_t number) {
+        if (!few) return all.lower_bound(number);
+        const auto own = std::ranges::lower_bound(*few, number);
+        return own == few->end() ? all.end() : all.find(*own);
+      };
+      auto next = first_from(from);
       for (std::size_t i = 0; next != all.end() && i < search_budget(k_look_rows) && !is_full();
-           ++next, ++i) {
+           next = first_from(next->first + 1), ++i) {
         const v1::RemovalRow& row = *next->second;
-        if (next->first > 1 && !all.contains(next->first - 1)) page_.time_ms = row.time_ms();
         if (!row.streams().empty() && !row.streams(0).name().starts_with(prefix)) continue;
         v1::RemovalRow& brief = (*found.mutable_rows())[next->first];
         brief.set_kind(row.kind());

@@ -11,7 +11,7 @@ namespace {
 using found_work = v1::ConsumerReply::Work;
 
 /// An advance names no more streams, so that applying it is quick.
-constexpr int k_advance_streams_max = 2048;
+constexpr std::uint64_t k_advance_streams_max = 2048;
 /// A page of a backlog names no more streams, so that a gateway thread can add it up quickly.
 constexpr int k_backlog_streams_max = 16'384;
 /// Runs that one read scans on a gateway thread, and on a thread that may block.
@@ -58,10 +58,11 @@ status find_on_disk(consumer_search& search, const work_query& query, found_work
 }
 
 status find_advance(consumer_search& search, const subscription_key& key,
-                    const v1::SubscriptionSettings& settings, log_stretch where, found_work& work) {
+                    const v1::SubscriptionSettings& settings, log_stretch where,
+                    std::uint64_t wanted, found_work& work) {
   v1::Advance advance;
   boost::unordered_flat_map<std::uint64_t, v1::Advance::Records*> by_stream;
-  const auto streams_max = static_cast<int>(search_budget(k_advance_streams_max));
+  const auto streams_max = static_cast<int>(search_budget(std::min(wanted, k_advance_streams_max)));
   std::size_t new_ranges = 0;
   std::uint64_t ready = 0;  // records or new ranges that can be leased at once
   const auto take = [&](const stream_state& state, const storage::run& r, live_range live) {
@@ -112,34 +113,38 @@ status answer_query(consumer_search& search, const work_query& query) {
   subscription_key key = query.of;
   v1::SubscriptionSettings settings;
   log_stretch where;
-  status found = search.with_subscription(key, [&](const stream_state& state,
-                                                   const subscription& s) {
-    if (auto good = check_puller(s, query.pushes); !good || s.settings().paused()) return good;
-    if (query.worker && !query.on_disk) {
-      const subscription::offer offered = s.offer_for(*query.worker);
-      work.set_ready(offered == subscription::offer::one_suspect ? 1 : 0);
-      if (offered != subscription::offer::ready_ranges) return status();
-    }
-    work.set_counts_records(!s.keeps_order());
-    work.set_ready(s.keeps_order() ? s.ranges().in(v1::PendingRow::READY).size()
-                                   : s.ranges().ready_records());
-    if (!query.worker) work.set_ready(work.ready() + s.ranges().suspects().size());
-    // Scans even if enough is ready, or a stream that is always ready would keep new ones out.
-    const std::uint64_t enough = std::max<std::uint64_t>(query.leases, k_advance_streams_max);
-    if (s.is_behind() && (query.on_disk || s.ranges().in(v1::PendingRow::READY).size() < enough)) {
-      key.id = s.id;
-      settings = s.settings();
-      where = unscanned_of(s);
-      // Earlier versions would lease the open records in a range. A single stream gains nothing.
-      where.committed =
-          state.rules() < proto::k_cluster_version_whole_copies || !settings.has_prefix();
-    }
-    return status();
-  });
+  std::uint64_t enough = 0;
+  status found =
+      search.with_subscription(key, [&](const stream_state& state, const subscription& s) {
+        if (auto good = check_puller(s, query.pushes); !good || s.settings().paused()) return good;
+        if (query.worker && !query.on_disk) {
+          const subscription::offer offered = s.offer_for(*query.worker);
+          work.set_ready(offered == subscription::offer::one_suspect ? 1 : 0);
+          if (offered != subscription::offer::ready_ranges) return status();
+        }
+        work.set_counts_records(!s.keeps_order());
+        work.set_ready(s.keeps_order() ? s.ranges().in(v1::PendingRow::READY).size()
+                                       : s.ranges().ready_records());
+        if (!query.worker) work.set_ready(work.ready() + s.ranges().suspects().size());
+        if (!s.is_behind()) return status();
+        // Scans even if enough is ready, or a stream that is always ready would keep new ones out.
+        enough = std::max<std::uint64_t>(query.leases, search.streams().memory.read_ahead(
+                                                           state.tables(), k_advance_streams_max));
+        if (query.on_disk || s.ranges().in(v1::PendingRow::READY).size() < enough) {
+          key.id = s.id;
+          settings = s.settings();
+          where = unscanned_of(s);
+          // Earlier versions would lease the open records in a range. A single stream gains
+          // nothing.
+          where.committed =
+              state.rules() < proto::k_cluster_version_whole_copies || !settings.has_prefix();
+        }
+        return status();
+      });
   const record_offset seen = search.outcome().applied_to;
   if (found && query.on_disk && work.ready() > 0) found = find_on_disk(search, query, work);
   if (found && where.from != where.end) {
-    const auto advance = [&] { found = find_advance(search, key, settings, where, work); };
+    const auto advance = [&] { found = find_advance(search, key, settings, where, enough, work); };
     if (!query.on_disk) advance();
     if (query.on_disk && search.without_bucket(advance)) found = {};
     // The ready ranges may be in packs that can be read.

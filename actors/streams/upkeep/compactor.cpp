@@ -194,6 +194,9 @@ void compactor::report(std::uint64_t in_packs, bool copying, const unwanted_remo
   own.report.needs_room = may_have_dead && store_.space().room_bytes < 2 * store_.reserve_bytes();
   own.report.ends_through = unwanted.through;
   own.report.space = unwanted.space;
+  const state_bytes used = store_.streams->memory_used();
+  own.state_bytes = used.lasting();
+  own.report.state_bytes_max = store_.streams->memory.budget_to_tell(used);
   own.awaited = store_.streams->rounds.awaited_entry();
   own.has_passed = durable_round_ >= own.round;
   if (own.has_passed) {
@@ -209,6 +212,7 @@ void compactor::report(std::uint64_t in_packs, bool copying, const unwanted_remo
   for (const auto& [node, request] : ledger.update(own, store_.now_ns()))
     store_.out.messages.emplace_back(node, wire::encode_copy(request));
   store_.streams->rounds.set_progress(ledger.progress());
+  store_.streams->memory.set_members_budget(ledger.progress().state_bytes_max);
 }
 
 }  // namespace cairn::actors

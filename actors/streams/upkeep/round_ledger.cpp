@@ -46,7 +46,7 @@ void round_ledger::hear_answer(raft::node_id from, std::uint64_t files_round, lo
 round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t now_ns) {
   const bool repeats = std::min(own.finished, own.report.passed) < own.round ||
                        own.report.needs_room || own.report.ends_through != log_index{} ||
-                       own.report.space.bytes != 0;
+                       own.report.space.bytes != 0 || own.report.state_bytes_max != 0;
   const bool tells = members_[self_].report != own.report || (repeats && now_ns >= tell_at_ns_);
   if (tells) tell_at_ns_ = now_ns + k_look_again_ns;
   hear(self_, own.report, now_ns);
@@ -116,10 +116,26 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
   CAIRN_CHECK(progress_.passed <= own.report.passed, "a round would finish without this node");
   progress_.misses_member =
       progress_.begun < own.round && now_ns - waits_since_ns_ > k_round_silence_ns;
+  progress_.state_bytes_max = lowest_budget(own, now_ns);
   name_obstacle(own, now_ns);
   status_.is_overdue =
       status_.delay_ms > (own.is_pressing ? k_pressing_round_overdue_ms : k_round_overdue_ms);
   return out;
+}
+
+// A member counts through a restart. One that is too small for the present state does not count:
+// refusing writes would not save it.
+std::uint64_t round_ledger::lowest_budget(const own_facts& own, std::uint64_t now_ns) const {
+  constexpr std::uint64_t k_restart_ns = 60'000'000'000;
+  std::uint64_t lowest = 0;
+  for (const auto& [node, last] : members_) {
+    const std::uint64_t bytes = last.report.state_bytes_max;
+    if (node == self_ || is_standby(node) || bytes == 0 || now_ns - last.at_ns > k_restart_ns ||
+        own.state_bytes / 3 * 2 > bytes)
+      continue;
+    if (lowest == 0 || bytes < lowest) lowest = bytes;
+  }
+  return lowest;
 }
 
 // Members that merely work on the next round are not the cause.

@@ -1,6 +1,7 @@
 // Knows which round of compaction each member has passed. Members tell each other directly while a
 // round is unfinished, so a new leader can finish it, and every node can say what it waits for.
 // A member that has not told enough is asked, with a request that older programs answer too.
+// The reports also say what a member is short of: disk space or memory.
 //
 // A standby delays no new round, and its lack of room counts for nothing. The end of a round waits
 // for it, so that its files stay fit for a recovery, but not once that would stop writes.
@@ -33,6 +34,7 @@ public:
     log_index awaited{};       ///< standbys are asked until they have applied this entry
     bool tombstones_pile_up = false;  ///< they will soon use up a quota
     bool tombstones_block = false;    ///< they have
+    std::uint64_t state_bytes = 0;    ///< see state_bytes::lasting()
   };
 
   /// All members, with learners. Until they include `self`, no round counts as passed.
@@ -62,6 +64,7 @@ private:
 
   [[nodiscard]] bool goes_on_without(const heard& standby, const own_facts& own, bool needs_room,
                                      std::uint64_t now_ns) const;
+  [[nodiscard]] std::uint64_t lowest_budget(const own_facts& own, std::uint64_t now_ns) const;
   void name_obstacle(const own_facts& own, std::uint64_t now_ns);
   [[nodiscard]] messages talk(const own_facts& own, std::uint64_t now_ns);
 

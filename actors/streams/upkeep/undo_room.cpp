@@ -67,6 +67,7 @@ unwanted_removals undo_room::unwanted(bool is_blocked) {
   const bool is_on = now.rules >= proto::k_cluster_version_undo && now.settings.undo_ms != 0;
   if (is_on) store_.leader_keeps_removals = false;  // or it would outlast the setting
   if (!is_on && !store_.leader_keeps_removals) return {};
+  if (store_.streams->memory.take_shrunk()) warn("the cluster's state needs their memory");
   const disk_space space = store_.space();
   const auto [has_ordinary, has_asked_rows, freed_at] =
       store_.streams->with_state([this](const stream_state& state, const auto&) {

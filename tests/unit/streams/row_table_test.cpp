@@ -42,7 +42,7 @@ template <class Rows>
 void check_against_a_map() {
   using table = actors::row_table<cell_format<Rows>>;
   actors::table_list tables;
-  table cells(tables, actors::row_subkind::topic);
+  table cells(tables, actors::row_subkind::topic, actors::state_part::other);
   disk_image model;
   disk_image disk;
   std::mt19937 random(1);
@@ -66,7 +66,7 @@ void check_against_a_map() {
     if (slice.is_full()) continue;
 
     actors::table_list fresh;
-    table loaded(fresh, actors::row_subkind::topic);
+    table loaded(fresh, actors::row_subkind::topic, actors::state_part::other);
     for (const auto& [row, value] : disk)
       REQUIRE(fresh.restore(row, value).ok());
     disk_image found;
