@@ -99,6 +99,13 @@ groups:
         annotations:
           summary: "Streams, cursors and idempotency keys take 90 % of their memory on {{ $labels.instance }}; at 100 %, new ones are refused"
           what_to_do: "Give all nodes more memory, delete unused streams and cursors, or append in larger batches, which need fewer keys."
+      - alert: CairnMemoryUnequal
+        expr: cairn_log_memory_bytes_max < on (job, log) group_left 0.8 * max by (job, log) (cairn_log_memory_bytes_max)
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has less memory than other members, so it limits the cluster's streams, cursors and idempotency keys"
+          what_to_do: "Give all nodes the same memory."
       - alert: CairnFenced
         expr: cairn_log_fenced == 1
         labels: {severity: critical}

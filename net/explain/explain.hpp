@@ -100,6 +100,7 @@ void explain_writes(const situation& seen, std::vector<finding>& into);
 void explain_subscriptions(const situation& seen, std::vector<finding>& into);
 void explain_transactions(const situation& seen, std::vector<finding>& into);
 void explain_nodes(const situation& seen, std::vector<finding>& into);
+void explain_memory(const situation& seen, std::vector<finding>& into);
 
 /// "n1", "n1 and n2", "n1, n2 and n3".
 [[nodiscard]] std::string names_text(const std::vector<std::string>& names);

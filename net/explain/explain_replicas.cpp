@@ -389,6 +389,7 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
            k_advice_full});
     }
   }
+  explain_memory(seen, into);
   std::vector<std::pair<std::string, const v1::Event*>> troubles;
   for (const auto& one : seen.nodes) {
     for (const auto& event : one.events) {

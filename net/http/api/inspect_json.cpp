@@ -71,6 +71,7 @@ void append_node_facts(std::string& out, const v1::InspectAnswer& answer) {
   members(out, facts, "cluster_id? version pid started@ now@ peer http grpc data_dir");
   member(out, "ready", facts.unready().empty());
   members(out, facts, "unready disk_bytes disk_free_bytes resident_bytes");
+  members(out, facts, "memory_bytes_max state_bytes state_bytes_max");
   member(out, "cpu_ms", facts.cpu_ns() / 1'000'000);
   members(out, facts, "threads open_files flags");
   objects(out, "links", facts.links(), "node up address since@");
