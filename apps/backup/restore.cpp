@@ -150,7 +150,8 @@ copying::source_traits restore_source::traits() const {
   return {.prefix = prefix_,
           .repeats = true,
           .has_future_times = options_.clamp_times,
-          .bytes_max = std::max(plan_.source.live_bytes, total_bytes(plan_.source.records))};
+          .bytes_max = std::max(plan_.source.live_bytes, total_bytes(plan_.source.records)),
+          .subscription_rows = plan_.consumers.ranges.size()};
 }
 
 result<restore_summary> restore_source::run(target* backups) {

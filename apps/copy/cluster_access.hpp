@@ -19,14 +19,20 @@ struct cluster_limits {
     std::string node;
     std::uint64_t free_bytes = 0;  ///< without the node's reserve
   };
+  struct memory {
+    std::string node;
+    std::uint64_t bytes = 0;  ///< of the replicated state
+    std::uint64_t bytes_max = 0;
+  };
   struct quota {
     std::string prefix;
     std::uint64_t bytes = 0;
     std::uint64_t bytes_max = 0;
   };
   bool has_retention_bytes = false;
-  bool has_bucket = false;    ///< uploads free space on full disks
-  std::vector<disk> disks{};  ///< of all members but standbys
+  bool has_bucket = false;         ///< uploads free space on full disks
+  std::vector<disk> disks{};       ///< of all members but standbys
+  std::vector<memory> memories{};  ///< likewise
   std::vector<quota> quotas{};
   std::vector<std::string> warnings{};  ///< about figures that could not be read
 };

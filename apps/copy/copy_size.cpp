@@ -1,5 +1,6 @@
 #include "apps/copy/copy_size.hpp"
 
+#include "proto/copy_memory.hpp"
 #include "proto/topic_policy.hpp"
 #include "proto/topics.hpp"
 
@@ -66,6 +67,25 @@ void copy_size::add_page(const proto::backup_page& page,
   for (const proto::saved_run& r : page.runs)
     add(sent_, ids.at(r.stream), r.bytes.size());
   is_counted_ |= sent_.counted != 0;
+}
+
+std::uint64_t copy_size::memory_bytes() const {
+  namespace cost = proto::cost;
+  const copy_contents& all = from_.contents();
+  std::uint64_t bytes = traits_.subscription_rows * cost::k_range;
+  for (const auto& [id, s] : all.streams) {
+    // A stream that has the name already is opened, or will be replaced.
+    const destination::stream there = there_.of(id);
+    if (there.id == 0) bytes += proto::memory_to_open(s);
+    if (there.id == 0 || there.is_ours) bytes += proto::memory_to_finish(s);
+  }
+  for (const auto& [id, topic] : all.kafka.topics)
+    bytes += there_.of(id).id == 0 ? proto::message_bytes(topic) : 0;
+  for (const auto& [id, group] : all.kafka.groups) {
+    bytes += proto::k_group_overhead_bytes + group.ByteSizeLong() +
+             static_cast<std::uint64_t>(group.offsets_size()) * cost::k_commit;
+  }
+  return bytes;
 }
 
 std::uint64_t copy_size::counted_bytes() const {

@@ -27,6 +27,8 @@ public:
   [[nodiscard]] bool has_pages() const { return sent_.disk != 0; }
   /// The whole attempt, on each disk and before compression.
   [[nodiscard]] std::uint64_t disk_bytes() const { return std::max(expected_.disk, sent_.disk); }
+  /// The most that the attempt adds to the state in each node's memory.
+  [[nodiscard]] std::uint64_t memory_bytes() const;
   /// False if the cluster's `retention_bytes` counts none of the streams.
   [[nodiscard]] bool is_counted() const { return is_counted_; }
   /// What `retention_bytes` counts of the latest page, and of all that is expected after it.

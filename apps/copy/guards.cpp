@@ -1,6 +1,7 @@
 #include "apps/copy/guards.hpp"
 
 #include "net/explain/human.hpp"
+#include "proto/state_costs.hpp"
 
 #include <array>
 #include <unordered_set>
@@ -89,6 +90,26 @@ status guard_disks(guarded_copy& copy) {
   return {};
 }
 
+// The leader would refuse the copy halfway, and its unfinished streams would keep the memory full.
+status guard_memory(guarded_copy& copy) {
+  const auto memories = std::exchange(copy.limits.memories, {});
+  if (copy.options.force || memories.empty()) return {};
+  const std::uint64_t bytes = copy.size.memory_bytes();
+  const auto least = std::ranges::min(memories, {}, &cluster_limits::memory::bytes_max);
+  const std::uint64_t used = std::ranges::max(memories, {}, &cluster_limits::memory::bytes).bytes;
+  if (bytes == 0 || used + bytes <= least.bytes_max) return {};
+  const std::string lack = fmt::format(
+      "the streams, cursors and consumers of the copy take {} of memory, but {} has room for {}",
+      bytes_text(bytes), least.node, bytes_text(least.bytes_max - std::min(least.bytes_max, used)));
+  if (used + bytes > least.bytes_max + proto::state_reserve_bytes(least.bytes_max))
+    return error{errc::limit_reached,
+                 fmt::format("{}: {}.\n  Give all nodes more memory, delete unused streams, or "
+                             "copy fewer. To continue anyway, add --force.",
+                             copy.traits.refusal, lack)};
+  copy.warn(lack + ". The copy fits the reserve, but new streams and keys may then be refused");
+  return {};
+}
+
 // No quota stops a copy, but it would stop the clients afterwards. Kafka and a bucket do not tell
 // the sizes of their streams, so those are counted page by page.
 status guard_quotas(guarded_copy& copy) {
@@ -115,7 +136,7 @@ status guard_quotas(guarded_copy& copy) {
 }
 
 /// To add a guard, name its function here. It then applies to every kind of copy.
-constexpr std::array k_guards{guard_retention, guard_disks, guard_quotas};
+constexpr std::array k_guards{guard_memory, guard_retention, guard_disks, guard_quotas};
 
 }  // namespace
 

@@ -28,8 +28,8 @@ struct guarded_copy {
   }
 };
 
-/// Blocks. limit_reached: the copy does not fit `retention_bytes`; disk_full: it does not fit a
-/// disk; otherwise the errors of the cluster and the source.
+/// Blocks. limit_reached: the copy does not fit the memory or `retention_bytes`; disk_full: it does
+/// not fit a disk; otherwise the errors of the cluster and the source.
 status run_guards(guarded_copy& copy);
 
 }  // namespace cairn::copying

@@ -79,6 +79,7 @@ struct source_traits {
   bool must_fit = false;  ///< refuse it even if it would only fill a disk, or displace itself
   std::string_view refusal = "nothing was restored";  ///< starts a guard's error before any change
   std::optional<std::uint64_t> bytes_max{};           ///< of all its records, if that is known
+  std::uint64_t subscription_rows = 0;                ///< that it brings back
   /// By stream: bytes that the cluster frees when the copy is opened.
   std::map<std::uint64_t, std::uint64_t> replaced_bytes{};
 };

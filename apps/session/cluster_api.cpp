@@ -158,7 +158,9 @@ result<std::vector<listed_disk>> cluster_api::disks() const {
     const auto bytes = net::number_of(one, "disk_bytes");
     const auto free_bytes = net::number_of(one, "disk_free_bytes");
     if (!bytes || !free_bytes) return lacks_field(bytes ? "disk_free_bytes" : "disk_bytes");
-    all.push_back({text_in(one, "node"), *bytes, *free_bytes});
+    all.push_back({text_in(one, "node"), *bytes, *free_bytes,
+                   net::number_of(one, "state_bytes").value_or(0),
+                   net::number_of(one, "state_bytes_max").value_or(0)});
   }
   return all;
 }

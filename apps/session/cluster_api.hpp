@@ -59,6 +59,8 @@ struct listed_disk {
   std::string node;
   std::uint64_t bytes = 0;
   std::uint64_t free_bytes = 0;
+  std::uint64_t state_bytes = 0;      ///< in its memory
+  std::uint64_t state_bytes_max = 0;  ///< 0: it is not known
 };
 
 /// Errors are those of the sender, or corruption for an answer that lacks a field which all

@@ -142,14 +142,16 @@ result<copying::cluster_limits> backup_link::limits() {
       found.warnings.push_back(fmt::format("cannot check {}: {}", what, why.detail));
   };
   const auto disks = api().disks();
-  if (!disks) cannot_check("the free disk space", disks.error());
-  for (const auto& [node, size, free] : disks ? *disks : std::vector<listed_disk>()) {
-    if (size != 0)
-      found.disks.push_back({node, free - std::min({free, size / 6, k_usual_reserve_bytes})});
-  }
+  if (!disks) cannot_check("the free disk space and memory", disks.error());
+  std::vector<listed_disk> nodes = disks ? *disks : std::vector<listed_disk>();
   if (const auto all = api().members()) {
     for (const listed_member& one : all->members)
-      std::erase_if(found.disks, [&](const auto& d) { return one.is_standby && d.node == one.id; });
+      std::erase_if(nodes, [&](const auto& d) { return one.is_standby && d.node == one.id; });
+  }
+  for (const auto& [node, size, free, state_bytes, state_bytes_max] : nodes) {
+    if (size != 0)
+      found.disks.push_back({node, free - std::min({free, size / 6, k_usual_reserve_bytes})});
+    if (state_bytes_max != 0) found.memories.push_back({node, state_bytes, state_bytes_max});
   }
   const auto quotas = api().quotas();
   if (!quotas) cannot_check("the quotas", quotas.error());
