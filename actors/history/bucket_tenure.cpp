@@ -95,7 +95,10 @@ status bucket_tenure::try_to_look(scope at) {
   if (interval_ms_ == 0) return node_.bucket.check_without_catalogs();
 
   const auto owner = node_.bucket.read_owner();
-  if (!owner) return owner.error();
+  if (!owner) {
+    if (node_.shows_loss(owner.error(), looking_)) replace_lost_owner();
+    return owner.error();
+  }
   if (auto listed = list(owner->empty() ? scope::all_objects : at); !listed) return listed;
   if (auto read = read_foreign(); !read) return read;
   // While the catalog was missing, others could not see this cluster.
@@ -118,6 +121,16 @@ status bucket_tenure::try_to_look(scope at) {
       !std::exchange(has_waited_, true))
     renew_owner();
   return {};
+}
+
+// It is written with each upload, so a power cut hits it too. The catalogs must then show that this
+// cluster was the last to write. If this fails, the next look tries again.
+void bucket_tenure::replace_lost_owner() {
+  if (node_.ages.is_trusted() || !list(scope::all_objects) || head_.tenures().empty()) return;
+  const auto is_own = [this](const std::string& name) { return found_.own.contains(name); };
+  if (head_.tenures().rbegin()->cluster_id() == node_.bucket.cluster_id() && !head_.takes_over() &&
+      !is_contested() && std::ranges::any_of(found_.catalogs, is_own))
+    static_cast<void>(node_.bucket.write_owner());
 }
 
 // would_block: a job has begun or ended meanwhile.

@@ -103,6 +103,7 @@ private:
     return takeover_ && takeover_->stage == stage;
   }
   [[nodiscard]] status try_to_look(scope at);
+  void replace_lost_owner();
   [[nodiscard]] status list(scope at);
   [[nodiscard]] status read_foreign();
   void follow_takeover(std::uint64_t looked_ns);
