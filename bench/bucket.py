@@ -50,7 +50,8 @@ def distant_bucket(options: argparse.Namespace) -> Iterator[str]:
 
 
 def uploading(bucket: str, age: str = "1s") -> list[str]:
-    return ["--history-target", f"s3://{bucket}/{secrets.token_hex(4)}", "--history-after-ms", age]
+    return ["--history-target", f"s3://{bucket}/{secrets.token_hex(4)}", "--history-after-ms", age,
+            "--bucket-settle-ms", "0"]
 
 
 def restart(node: clusters.Cairn) -> None:

@@ -62,7 +62,7 @@ class AllFeatures(Case):
         self.history, self.backups = self.make_bucket()
         self.env = self.history.env
         args = [*STEADY_LEADER, "--segment-bytes", "64KiB", "--compress-after-ms", "1s",
-                "--history-target", self.history.name, "--history-after-ms", "2s",
+                "--history-target", self.history.name, "--history-after-ms", "2s", "--bucket-settle-ms", "1ms",
                 "--backup-target", self.backups, "--backup-interval-ms", "3s", "--backup-keep", "0",
                 "--webhook-allow", "127.0.0.1", "--webhook-key-file", str(self.dir / "key")]
         self.receiver = self.enterContext(Receiver()).start()

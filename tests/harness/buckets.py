@@ -1,4 +1,4 @@
-"""MinIO on loopback, and servers in front of it, for tests of backups in a bucket."""
+"""MinIO and SeaweedFS on loopback, and servers in front of them, for tests of backups in a bucket."""
 
 import base64
 import contextlib
@@ -13,6 +13,7 @@ import threading
 import time
 import unittest
 import urllib.parse
+from pathlib import Path
 
 from .case import cache_dir, wait_until
 
@@ -35,15 +36,20 @@ def send(port, method, target, body=b"", fields=None):
 
 
 @contextlib.contextmanager
-def serving(command, log, env=None):
-    """Runs command(port) on a free port, and yields the port once it accepts connections."""
+def reserved_port():
     with socket.socket() as reserved:
         # Bound, the port is given to nobody else. With SO_REUSEADDR on both, the server can still listen on it.
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reserved.bind(("127.0.0.1", 0))
-        port = reserved.getsockname()[1]
+        yield reserved.getsockname()[1]
+
+
+@contextlib.contextmanager
+def serving(command, log, env=None, port=None, cwd=None):
+    """Runs command(port), by default on a free port, and yields the port once it accepts connections."""
+    with contextlib.nullcontext(port) if port else reserved_port() as port:
         with open(log, "ab") as output, subprocess.Popen(command(port), stdin=subprocess.DEVNULL, stdout=output,
-                                                         stderr=output, env=env or {}) as process:
+                                                         stderr=output, env=env or {}, cwd=cwd) as process:
             def listens():
                 assert process.poll() is None, log.read_text()
                 with socket.socket() as probe:
@@ -55,21 +61,8 @@ def serving(command, log, env=None):
                 process.kill()
 
 
-class Minio(contextlib.ExitStack):
-    """Checks every signature. By default it would ask its makers for updates and serve a console."""
-
-    def __init__(self, directory, region):
-        super().__init__()
-        self.data, self.region, self.count = directory / "data", region, 0
-        program = fetched("minio", "conda", "bin", "minio")
-        self.port = self.enter_context(serving(
-            lambda port: [program, "server", "--quiet", "--address", f"127.0.0.1:{port}",
-                          "--certs-dir", directory / "certs", self.data],
-            directory / "minio.log",
-            {"HOME": str(directory), "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_DOMAIN": DOMAIN,
-             "MINIO_SITE_REGION": region, "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off",
-             "MINIO_BROWSER": "off"}))
-        self.url = f"http://127.0.0.1:{self.port}"
+class Store(contextlib.ExitStack):
+    """An S3 server on `port`."""
 
     def call(self, method, path, query="", body=b"", fields=None, service="s3"):
         """A signed request. It must succeed, but is repeated while the server is starting."""
@@ -90,7 +83,7 @@ class Minio(contextlib.ExitStack):
         def answered():
             answer = send(self.port, method, f"{path}?{query}", body, fields)
             return answer[0] != 503 and answer
-        status, _, text = wait_until(answered, 120, "MinIO is ready")
+        status, _, text = wait_until(answered, 120, "the store is ready")
         assert status // 100 == 2, text
         return text
 
@@ -103,11 +96,61 @@ class Minio(contextlib.ExitStack):
         listed = self.call("GET", f"/{bucket}", "encoding-type=url").decode()
         return [urllib.parse.unquote_plus(key) for key in re.findall("<Key>(.*?)</Key>", listed)]
 
+
+class Minio(Store):
+    """Checks every signature. By default it would ask its makers for updates and serve a console."""
+
+    def __init__(self, directory, region):
+        super().__init__()
+        self.data, self.region, self.count = directory / "data", region, 0
+        program = fetched("minio", "conda", "bin", "minio")
+        self.port = self.enter_context(serving(
+            lambda port: [program, "server", "--quiet", "--address", f"127.0.0.1:{port}",
+                          "--certs-dir", directory / "certs", self.data],
+            directory / "minio.log",
+            {"HOME": str(directory), "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_DOMAIN": DOMAIN,
+             "MINIO_SITE_REGION": region, "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off",
+             "MINIO_BROWSER": "off"}))
+        self.url = f"http://127.0.0.1:{self.port}"
+
     def temporary_key(self):
         """A key that works only with its session token, as an answer to AssumeRoleWithWebIdentity."""
         answer = self.call("POST", "/", body=b"Action=AssumeRole&Version=2011-06-15", service="sts",
                            fields={"content-type": "application/x-www-form-urlencoded"})
         return answer.replace(b"AssumeRoleRes", b"AssumeRoleWithWebIdentityRes")
+
+
+class Seaweed(Store):
+    """SeaweedFS in one process. By default it would listen on the machine's address, also for Iceberg."""
+
+    def __init__(self, directory):
+        super().__init__()
+        self.directory, self.data, self.region, self.count = directory, directory / "data", "us-east-1", 0
+        self.program = fetched("seaweedfs", "conda", "bin", "weed")
+        self.data.mkdir()
+        # It stores its own addresses, so they must stay for a restart.
+        self.ports = {f"{part}.port{kind}": self.enter_context(reserved_port())
+                      for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")}
+        self.port = self.ports["s3.port"]
+        self.url = f"http://127.0.0.1:{self.port}"
+        self.running = self.enter_context(contextlib.ExitStack())
+        self.start()
+
+    def start(self):
+        command = [self.program, "server", "-s3", f"-dir={self.data}", "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
+                   "-master.telemetry=false", "-master.peers=none", "-s3.port.iceberg=0", "-volume.max=32",
+                   "-master.volumeSizeLimitMB=64", "-volume.minFreeSpace=0", "-filer.localSocket=filer.sock",
+                   "-s3.localSocket=s3.sock", *(f"-{name}={port}" for name, port in self.ports.items())]
+        env = {"HOME": str(self.directory), "TMPDIR": str(self.directory), "AWS_ACCESS_KEY_ID": KEY,
+               "AWS_SECRET_ACCESS_KEY": SECRET}
+        for part in ("master", "volume", "filer", "s3"):  # no flag moves these
+            left = Path(f"/tmp/seaweedfs-{part}-grpc-{self.ports[f'{part}.port.grpc']}.sock")
+            self.running.callback(left.unlink, missing_ok=True)
+        self.running.enter_context(serving(lambda _: command, self.directory / "weed.log", env, self.port,
+                                           self.directory))
+
+    def kill(self):
+        self.running.close()
 
 
 class Front(http.server.ThreadingHTTPServer):

@@ -64,7 +64,8 @@ class Node:
         small = {"CAIRN_PREFILL_BYTES": self.prefill} if self.prefill and not tests_disk else {}
         # No test waits five minutes for a bucket. Earlier releases would warn of the variable.
         quick = {"CAIRN_BUCKET_SETTLE_MS": "0"} if Path(self.cairnd) == bin_dir() / "cairnd" else {}
-        return {**clean_environment(), **small, **quick, **self.env}
+        both = {**clean_environment(), **small, **quick, **self.env}
+        return {name: value for name, value in both.items() if value is not None}  # None asks for the default
 
     def spawn(self, command=None):
         """Starts the process and returns at once."""

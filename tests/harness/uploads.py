@@ -3,7 +3,7 @@
 import secrets
 import subprocess
 
-from .buckets import KEY, SECRET, Minio
+from .buckets import KEY, SECRET, Minio, Seaweed
 from .case import wait_until
 from .streams import Streams
 
@@ -45,28 +45,40 @@ class DirectoryTarget(Target):
         (self.folder / name).unlink(missing_ok=True)
 
 
-class MinioTarget(Target):
-    """Starts a MinIO that ends with the test."""
+class StoreTarget(Target):
+    """A new bucket in a server that ends with the test."""
 
-    def __init__(self, case):
-        (case.dir / "minio").mkdir()
-        self.minio = case.enterContext(Minio(case.dir / "minio", "us-east-1"))
-        self.bucket = self.minio.bucket()
+    def __init__(self, case, server):
+        self.server = case.enterContext(server)
+        self.bucket = self.server.bucket()
         self.name = f"s3://{self.bucket}/history"
-        self.env = {"HOME": str(case.dir), "AWS_ENDPOINT_URL": self.minio.url, "AWS_ACCESS_KEY_ID": KEY,
+        self.env = {"HOME": str(case.dir), "AWS_ENDPOINT_URL": self.server.url, "AWS_ACCESS_KEY_ID": KEY,
                     "AWS_SECRET_ACCESS_KEY": SECRET}
 
     def names(self):
-        return {key.removeprefix("history/") for key in self.minio.keys(self.bucket) if key.startswith("history/")}
+        return {key.removeprefix("history/") for key in self.server.keys(self.bucket) if key.startswith("history/")}
 
     def get(self, name):
-        return self.minio.call("GET", f"/{self.bucket}/history/{name}")
+        return self.server.call("GET", f"/{self.bucket}/history/{name}")
 
     def put(self, name, data):
-        self.minio.call("PUT", f"/{self.bucket}/history/{name}", body=data)
+        self.server.call("PUT", f"/{self.bucket}/history/{name}", body=data)
 
     def delete(self, name):
-        self.minio.call("DELETE", f"/{self.bucket}/history/{name}")
+        self.server.call("DELETE", f"/{self.bucket}/history/{name}")
+
+
+class MinioTarget(StoreTarget):
+    def __init__(self, case):
+        (case.dir / "minio").mkdir()
+        self.minio = Minio(case.dir / "minio", "us-east-1")
+        super().__init__(case, self.minio)
+
+
+class SeaweedTarget(StoreTarget):
+    def __init__(self, case):
+        (case.dir / "seaweed").mkdir()
+        super().__init__(case, Seaweed(case.dir / "seaweed"))
 
 
 def holds(data, text):

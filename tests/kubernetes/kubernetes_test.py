@@ -153,6 +153,7 @@ class Secured(ReleaseCase):
                 "kubectl create secret generic s3 --from-literal AWS_ENDPOINT_URL=http://bucket:9000 "
                 f"--from-literal AWS_ACCESS_KEY_ID=test --from-literal AWS_SECRET_ACCESS_KEY={secret}")
         self.install_with_tls("kafka.enabled=true,history.target=s3://history/cairn,history.after=1s,"
+                              "env[0].name=CAIRN_BUCKET_SETTLE_MS,env[0].value=1s,"
                               "envFrom[0].secretRef.name=s3,securityContext.runAsUser=1000660000,"
                               "securityContext.runAsGroup=0,securityContext.fsGroup=1000660000")
         self.assertIn("Uid:\t1000660000", self.sh("kubectl exec cairn-0 -- cat /proc/1/status"))

@@ -21,7 +21,8 @@ class BucketFaults(SpaceFaults):
         self.network = None  # the nodes must reach MinIO on loopback
         self.history = MinioTarget(case)
         self.front = case.enterContext(Front(self.history.minio))
-        self.args = ("--history-target", self.history.name, "--history-after-ms", "5s", "--history-cache-bytes", "4MiB")
+        self.args = ("--history-target", self.history.name, "--history-after-ms", "5s", "--history-cache-bytes", "4MiB",
+                     "--bucket-settle-ms", "1s")
 
     def environment(self, node_id):
         return {**super().environment(node_id), **self.history.env, "AWS_ENDPOINT_URL": self.front.url}
