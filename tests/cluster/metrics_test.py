@@ -243,6 +243,12 @@ class Metrics(Case):
         self.check_rules(inputs, 'count by (prefix) (ALERTS{alertname="CairnQuotaNearlyFull",alertstate="firing"})',
                          "5m", ['{prefix="90"}'])
 
+    def test_a_member_with_much_less_memory_alerts(self):
+        inputs = {f'cairn_log_memory_bytes_max{{job="cairn",log="default",instance="{size}"}}': f"{size}+0x400"
+                  for size in (79, 81, 100)}
+        self.check_rules(inputs, 'count by (instance) (ALERTS{alertname="CairnMemoryUnequal",alertstate="firing"})',
+                         "65m", ['{instance="79"}'])
+
     def test_an_undo_alerts_when_it_has_stalled(self):
         inputs = {}
         for job, written_s in (("none", "0x30"), ("runs", "1+60x30"), ("stalled", "60x30")):

@@ -1,4 +1,4 @@
-"""Background work and the replicated state fit a small node. RLIMIT_DATA ends a node that takes over 512 MiB."""
+"""Background work fits a small node. RLIMIT_DATA ends a node that takes over 512 MiB."""
 
 import json
 import random
@@ -6,40 +6,15 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from harness.case import Case, long, main, wait_until
-from harness.cluster import Cluster, Member
+from harness.case import Case, long, main
+from harness.cluster import Cluster
+from harness.small import PATIENCE_S, SmallMember
 from harness.streams import Streams, path
 from harness.uploads import DirectoryTarget
 
-MIB = 1024 * 1024
-PATIENCE_S = 300
-RAFT = "/v1/log/raft"
 NAMES = [f"s{i}" for i in range(1000)]
 ERASE = ("--erase-within-ms", "3s")
 COMPRESS = ("--compress-after-ms", "1")
-
-
-class SmallMember(Member):
-    def command(self):
-        return ["prlimit", f"--data={512 * MIB}", *super().command()]
-
-    def peak_mib(self):
-        return int(self.status_field("VmHWM").split()[0]) // 1024
-
-    def wait_for(self, condition, what):
-        wait_until(lambda: not self.alive() or condition(), PATIENCE_S, lambda: f"{what}\n{self.output()}")
-        assert self.alive(), f"the node has ended:\n{self.output()}"
-
-    def wait_said(self, text):
-        self.wait_for(lambda: text in self.output(), text)
-
-    def wait_log(self, condition, what):
-        self.wait_for(lambda: (log := self.ask("/v1/log")) and condition(log), what)
-
-    def erase(self, stream):
-        Streams(self).call("DELETE", path(stream), status=204)
-        end = Streams(self).get("/v1/log/records?limit=1")["end_position"]
-        self.wait_log(lambda log: log["erased_to"] >= end, "the erasure")
 
 
 def fill(node, count):
@@ -182,91 +157,6 @@ class ManyRows(Rows):
         fill(self.node, self.count)
         self.node.erase("s1")
         self.check("appends beside erasure", values=2 * list(range(self.count)))
-
-
-class FullState(Case):
-    def setUp(self):
-        super().setUp()
-        self.node = self.enterContext(SmallMember(self.dir / "n1", "n1")).start()
-
-    def append(self, names, key=None):
-        body = json.dumps({"appends": [{"stream": name, "records": [{"value": 1}]} for name in names]}).encode()
-        headers = {"Content-Type": "application/json", **({"Idempotency-Key": key} if key else {})}
-        with self.node.client(120) as client:
-            return client.request("POST", "/v1/append?timeout_ms=60000", headers, body)
-
-    def fill(self, append, cause):
-        """Returns the number of the first append that is refused. A restarted node refuses it too."""
-        count = 0
-        while (response := append(count)).status == 201:
-            count += 1
-        self.assertEqual(response.status, 429, response)
-        self.assertIn(f"memory is full: {cause}", response.json()["detail"])
-        self.note(f"{count} appends of {cause}: {self.node.peak_mib()} MiB")
-        self.node.kill()
-        self.node.start(PATIENCE_S)
-        self.assertEqual(append(count).status, 429)
-        return count
-
-    def test_the_budget_follows_the_memory(self):
-        self.node.wait_metric('cairn_log_state_bytes_max{log="default"}', 320 * MIB)
-        self.append([name * 20 for name in NAMES], "k")
-        Streams(self.node).call("PUT", path("default", "/cursors/" + "c" * 50), {"offset": 0}, 200)
-        used = self.node.metric('cairn_log_state_bytes{log="default"}')
-        self.assertGreater(used, 300 * len(NAMES))
-        self.node.stop()
-        self.node.start().wait_metric('cairn_log_state_bytes{log="default"}', used)
-
-    def test_the_keys_of_a_full_budget_fit_twice(self):
-        """A member that catches up holds two states. With 2 million keys in each, it takes about 460 MiB."""
-        used = 'cairn_log_state_bytes{log="default"}'
-        self.append(NAMES)
-        before = self.node.metric(used)
-        self.append(NAMES, "k")
-        key_bytes = (self.node.metric(used) - before) / len(NAMES)
-        self.assertLess(320 * MIB / key_bytes, 2_100_000)
-
-    @long
-    def test_keys_are_refused_and_retries_answered(self):
-        first = self.append(NAMES, "first").json()
-        self.assertGreater(self.fill(lambda i: self.append(NAMES, f"k{i}"), "idempotency keys"), 2000)
-        self.assertEqual(self.append(NAMES, "first").json(), first)
-        self.assertEqual(self.append([*NAMES[1:], "new"]).status, 201)
-
-    @long
-    def test_a_million_streams_fit_and_more_are_refused(self):
-        self.assertGreater(self.fill(lambda i: self.append(f"{i:0100}/{name}" for name in NAMES), "streams"), 1000)
-        self.assertEqual(self.append(["default"], "k").status, 201)
-
-
-class CatchUp(Case):
-    @long
-    def test_a_member_without_memory_for_two_states_starts_again_with_the_copy(self):
-        cluster = self.enterContext(Cluster(self.dir, 0))
-        for _ in range(3):
-            cluster.make(SmallMember).start(PATIENCE_S)
-        cluster.wait_voters(["n1", "n2", "n3"], PATIENCE_S)
-        api, late = Streams(cluster.wait_leader(), 120), cluster.followers()[0]
-        for i in range(700):
-            api.append_many({f"{i:0240}/{name}": [1] for name in NAMES})
-        late.wait_idle().stop()
-        api.append_many({"missed": [1], "erased": [1]})
-        missed = cluster.wait_leader().ask(RAFT, 120)["last_index"]
-        # An erasure removes the log that the member would need.
-        self.assertEqual(cluster.command("settings", "set", "erase_within_ms", "3s").returncode, 0)
-        api.call("DELETE", path("erased"), status=204)
-        for node in cluster.live():
-            node.wait_for(lambda node=node: (node.ask(RAFT) or {}).get("first_index", 0) > missed, "the erasure")
-        # It shows the copy at once, but follows the log only after the leader has offered that copy again.
-        follows = path("missed", "/records?consistency=linearizable")
-        for _ in range(3):
-            late.spawn()
-            late.wait_listening(PATIENCE_S)
-            wait_until(lambda: not late.alive() or late.ask(follows), PATIENCE_S, late.output)
-            if late.alive():
-                break
-        self.assertTrue(late.alive(), late.output())
-        self.assertEqual(Streams(late, 120).values("missed"), [1])
 
 
 if __name__ == "__main__":

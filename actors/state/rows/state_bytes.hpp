@@ -36,7 +36,7 @@ inline constexpr std::array<std::string_view, 9> k_state_part_names{"idempotency
 struct state_bytes {
   std::array<std::uint64_t, k_state_part_names.size()> parts{};
 
-  auto& operator[](this auto& self, state_part part) {
+  auto& operator[](this auto&& self, state_part part) {
     return self.parts.at(static_cast<std::size_t>(part));
   }
   [[nodiscard]] std::uint64_t total() const { return std::reduce(parts.begin(), parts.end()); }

@@ -218,6 +218,25 @@ TEST_CASE_FIXTURE(letter_copy, "guards: a copy stops for a new writer, and needs
   CHECK(node.letters() == "abc");
 }
 
+TEST_CASE_FIXTURE(letter_copy, "guards: the memory refuses a copy before any change") {
+  listed.streams[7].cursors = {{"a", {}}, {"b", {}}};
+  limits.memories = {{"large", 1000, 1'000'000}, {"small", 990, 1100}};
+  const status refused = attempt();
+  CHECK(refused.code() == errc::limit_reached);
+  CHECK(refused.error().detail.contains("but small has room for 100 B"));
+  CHECK(stored().id == 0);
+  SUBCASE("the reserve is enough for a warning") {
+    limits.memories[1].bytes_max = 1300;
+  }
+  SUBCASE("an attempt that resumes needs only the rest") {
+    force = true;
+    REQUIRE(attempt(false).ok());
+    force = false;
+  }
+  CHECK(attempt().ok());
+  CHECK(warnings.size() == 1);
+}
+
 TEST_CASE_FIXTURE(letter_copy, "guards: a small disk refuses only a copy that must fit") {
   limits.disks = {{"large", 1'000'000}, {"small", 2500}};
   nature.must_fit = true;

@@ -330,6 +330,22 @@ TEST_CASE_FIXTURE(explained, "explain: silent nodes, full disks and recent fault
   show("nodes");
 }
 
+TEST_CASE_FIXTURE(explained, "explain: a state near its budget, and unequal memory") {
+  const auto give = [this](std::uint64_t state_mib, std::uint64_t third_mib) {
+    for (auto& one : seen.nodes) {
+      one.facts.set_memory_bytes_max((one.node == "n3" ? third_mib : 512) << 20U);
+      one.facts.set_state_bytes(state_mib << 20U);
+      one.facts.set_state_bytes_max(320ULL << 20U);
+    }
+    show("nodes");
+  };
+  give(280, 540);
+  give(300, 2048);
+  CHECK(!anything_bad(seen));
+  give(320, 512);
+  CHECK(anything_bad(seen));
+}
+
 TEST_CASE_FIXTURE(explained,
                   "explain: subscriptions that need attention, as the leader sees them") {
   const auto health = from_text<v1::SubscriptionHealth>(R"(count: 9

@@ -1,6 +1,6 @@
 // What a leader answers while the state fills its memory.
-#include "actors/state/rules/memory_rules.hpp"
 #include "actors/state/stream_state.hpp"
+#include "proto/settings_codec.hpp"
 #include "proto/subscriptions.hpp"
 #include "tests/support/members.hpp"
 #include "tests/unit/replica/trio.hpp"
@@ -50,18 +50,65 @@ struct small_group : replica_group {
     c.identity = proto::identity_of_producer(id, 0, seq);
     return send(c);
   }
+  /// Creates the subscription "w", which has reached 1,000 records.
+  v1::ConsumerCommand subscribe() {
+    v1::ConsumerCommand c = proto::command_for({"w"});
+    c.mutable_create()->mutable_settings()->set_stream(std::string(k_default_stream));
+    c.mutable_create()->mutable_settings()->set_order(v1::SubscriptionSettings::NONE);
+    REQUIRE(call<op::consumer>(c) == errc::none);
+    REQUIRE(send(append_of(std::string(1000, 'x'), k_default_stream, 1000)) == errc::none);
+    c.mutable_advance()->set_from(
+        streams().with_state([](const actors::stream_state& state, const auto&) {
+          return state.subscriptions().find({"w"})->position();
+        }));
+    c.mutable_advance()->set_to(streams().summary().applied.next_position.value());
+    auto& records = *c.mutable_advance()->add_records();
+    records.set_stream_id(1);
+    records.set_count(1000);
+    REQUIRE(call<op::consumer>(c) == errc::none);
+    return c;
+  }
+  errc lease() {
+    v1::ConsumerCommand c = proto::command_for({"w"});
+    c.mutable_lease()->set_leases(1);
+    c.mutable_lease()->set_records(1);
+    const errc code = call<op::consumer>(c);
+    v1::ConsumerAnswer granted;
+    if (code == errc::none && granted.ParseFromString(leader->answer(last_id)->answer)) {
+      const v1::Grant& one = granted.leases(0);
+      held.push_back(proto::lease_id{one.row(), one.lease(), one.offset() + 1}.text());
+    }
+    return code;
+  }
+  /// Of the newest lease.
+  v1::ConsumerCommand ack() {
+    v1::ConsumerCommand c = proto::command_for({"w"});
+    c.mutable_acknowledge()->add_acks()->set_lease(held.back());
+    held.pop_back();
+    return c;
+  }
+  /// Stores a result with a key in a new stream.
+  errc finish(const v1::ConsumerCommand& acks) {
+    const std::string name = "results/" + std::to_string(last_id);
+    const std::string body = acks.SerializeAsString();
+    proto::command c = keyed(name);
+    c.stream = name;
+    c.acks = body;
+    return send(c);
+  }
   /// Calls `add` with the names "0", "1" and so on, until it is refused near the budget.
   void fill(const std::function<errc(const std::string&)>& add) const {
     errc code = errc::none;
     for (int i = 0; i < 300 && code == errc::none; ++i)
       code = add(std::to_string(i));
     REQUIRE(code == errc::overloaded);
-    CHECK(streams().memory_bytes() > k_budget_bytes * 7 / 8);
-    CHECK(streams().memory_bytes() < k_budget_bytes * 9 / 8);
+    CHECK(streams().memory_used().total() > k_budget_bytes * 7 / 8);
+    CHECK(streams().memory_used().total() < k_budget_bytes * 9 / 8);
   }
 
   replica_host* leader = &elect();
   request_id last_id = 0;
+  std::vector<std::string> held;  // leases
 };
 
 TEST_CASE("memory: new keys are refused, while retries and other writes go on") {
@@ -109,7 +156,7 @@ TEST_CASE("memory: writes count before they are applied, and a retry waits for i
   CHECK(group.send(small_group::keyed("100")) == errc::none);
   CHECK(group.leader->answer(group.last_id)->replayed);
   CHECK(group.leader->code(500) == errc::overloaded);
-  CHECK(group.streams().memory_bytes() <= small_group::k_budget_bytes);
+  CHECK(group.streams().memory_used().total() <= small_group::k_budget_bytes);
 }
 
 TEST_CASE("memory: a write that asks again while it waits counts only once") {
@@ -117,22 +164,13 @@ TEST_CASE("memory: a write that asks again while it waits counts only once") {
   actors::memory_guard guard;
   guard.set_budget(small_group::k_budget_bytes);
   const std::array write{small_group::keyed("k")};
+  REQUIRE_FALSE(guard.begin_group(state));
   for (int i = 0; i < 1000; ++i)
     REQUIRE_FALSE(guard.admit(state, write).has_value());
   for (int i = 0; !guard.admit(state, write); ++i) {
     REQUIRE(i < 1000);
     guard.count_admitted();
   }
-}
-
-TEST_CASE("memory: what a stream remembers of its Kafka producers counts") {
-  actors::state_tables state{actors::identity_limits{}};
-  const std::uint64_t empty = actors::memory_of(state).total();
-  state.producers.wrote(1, {.id = 5});
-  const std::uint64_t listed = actors::memory_of(state).total();
-  CHECK(listed > empty);
-  REQUIRE(state.times.add(1, 0, {}, 1, true) == 1);
-  CHECK(actors::memory_of(state).total() > listed);
 }
 
 TEST_CASE("memory: a follower applies what exceeds its own budget") {
@@ -244,33 +282,101 @@ TEST_CASE("memory: a restore opens no stream that does not fit") {
 
 TEST_CASE("memory: a subscription gets no more rows until its workers finish some") {
   small_group group;
-  v1::ConsumerCommand c = proto::command_for({"w"});
-  c.mutable_create()->mutable_settings()->set_prefix("");
-  c.mutable_create()->mutable_settings()->set_order(v1::SubscriptionSettings::NONE);
-  REQUIRE(group.call<op::consumer>(c) == errc::none);
-  REQUIRE(group.send(append_of(std::string(1000, 'x'), k_default_stream, 1000)) == errc::none);
-  c.mutable_advance()->set_from(
-      group.streams().with_state([](const actors::stream_state& state, const auto&) {
-        return state.subscriptions().find({"w"})->position();
-      }));
-  c.mutable_advance()->set_to(group.streams().summary().applied.next_position.value());
-  auto& records = *c.mutable_advance()->add_records();
-  records.set_stream_id(1);
-  records.set_count(1000);
-  const v1::ConsumerCommand advance = c;
-  REQUIRE(group.call<op::consumer>(advance) == errc::none);
-  c.mutable_lease()->set_leases(1);
-  c.mutable_lease()->set_records(1);
-  group.fill([&](const std::string&) { return group.call<op::consumer>(c); });
-  v1::ConsumerAnswer granted;
-  REQUIRE(granted.ParseFromString(group.leader->answer(group.last_id - 1)->answer));
+  const v1::ConsumerCommand advance = group.subscribe();
+  group.fill([&](const std::string&) { return group.lease(); });
   CHECK(group.call<op::consumer>(advance) == errc::overloaded);
-  v1::ConsumerCommand ack = proto::command_for({"w"});
-  const v1::Grant& last = granted.leases(0);
-  ack.mutable_acknowledge()->add_acks()->set_lease(
-      proto::lease_id{last.row(), last.lease(), last.offset() + 1}.text());
-  CHECK(group.call<op::consumer>(ack) == errc::none);
-  CHECK(group.call<op::consumer>(c) == errc::none);
+  CHECK(group.call<op::consumer>(group.ack()) == errc::none);
+  CHECK(group.lease() == errc::none);
+}
+
+TEST_CASE("memory: results are stored in a full state, and then the next jobs wait") {
+  small_group group;
+  group.subscribe();
+  for (int i = 0; i < 2; ++i)
+    REQUIRE(group.lease() == errc::none);
+  const v1::ConsumerCommand slow = group.ack();
+  group.fill([&](const std::string& key) { return group.send(small_group::keyed(key)); });
+  int jobs = 0;
+  do {
+    REQUIRE(group.finish(group.ack()) == errc::none);
+    REQUIRE(++jobs < 20);
+  } while (group.lease() == errc::none);
+  CHECK(jobs > 3);
+  CHECK(group.finish(slow) == errc::none);
+  CHECK(group.finish(slow) == errc::overloaded);  // its lease has ended
+  CHECK(group.send(append_of("x")) == errc::none);
+
+  group.streams().memory.set_budget(2 * small_group::k_budget_bytes);
+  CHECK(group.lease() == errc::none);
+}
+
+TEST_CASE("memory: removals end for their memory, and the busiest subject's go first") {
+  small_group group;
+  group.streams().memory.set_budget(4 * small_group::k_budget_bytes);
+  const auto lose = [&](const std::string& name, std::string_view sender) {
+    REQUIRE(group.send(append_of("x", name)) == errc::none);
+    return group.send({.stream = name, .what = op::remove{}, .sender = sender});
+  };
+  const auto oldest_subject = [&] {
+    return group.streams().with_state([](const actors::stream_state& state, const auto&) {
+      return state.kept().all().begin()->second->subject();
+    });
+  };
+  const std::string patch = proto::encode_patch({{*setting_number("undo_ms"), 3'600'000}});
+  REQUIRE(group.send({.what = op::patch_settings{patch}}) == errc::none);
+  group.tick(2);
+  REQUIRE(lose("mistake", "ada") == errc::none);
+  int refusals = 0;
+  for (int i = 0; i < 400; ++i) {
+    // The leader ends removals once in a tick.
+    if (lose(std::to_string(i), "busy") == errc::overloaded) {
+      ++refusals;
+      group.tick(1);
+      REQUIRE(lose(std::to_string(i), "busy") == errc::none);
+    }
+    REQUIRE(group.streams().memory_used().total() < 4 * small_group::k_budget_bytes);
+  }
+  CHECK(refusals > 0);
+  CHECK(group.streams().summary().kept_removals > 50);
+  CHECK(oldest_subject() == "ada");
+  CHECK(group.streams().memory.take_shrunk());
+
+  // They give way to streams, except for the newest.
+  for (int i = 0; group.send(append_of("x", "s" + std::to_string(i))) == errc::none; ++i)
+    REQUIRE(i < 1000);
+  group.tick(2);
+  CHECK(group.streams().summary().streams > 700);
+  CHECK(group.streams().summary().kept_removals < 10);
+  CHECK(group.follower().it.streams().summary().kept_removals < 10);
+  CHECK(oldest_subject() == "ada");
+}
+
+TEST_CASE("memory: a process near its limit keeps the state at its size") {
+  small_group group;
+  actors::memory_guard& guard = group.streams().memory;
+  const auto create = [&](int i) { return group.send(append_of("x", std::to_string(i))); };
+  guard.follow_process(1000, group.streams().memory_used());
+  CHECK(guard.budget_bytes() == small_group::k_budget_bytes / 4);
+  guard.follow_process(0, {});
+  for (int i = 0; i < 100; ++i)
+    REQUIRE(create(i) == errc::none);
+  guard.follow_process(1000, group.streams().memory_used());
+  CHECK(create(100) == errc::overloaded);
+
+  REQUIRE(group.send({.stream = "0", .what = op::remove{}}) == errc::none);
+  guard.follow_process(1000, group.streams().memory_used());  // no new peak
+  CHECK(create(100) == errc::none);
+  CHECK(create(101) == errc::overloaded);
+  guard.follow_process(0, {});
+  CHECK(create(101) == errc::none);
+}
+
+TEST_CASE("memory: the leader obeys a follower's lower budget, and says so") {
+  small_group group;
+  group.streams().memory.set_budget(k_mib_bytes);
+  group.streams().memory.set_members_budget(small_group::k_budget_bytes);
+  group.fill([&](const std::string& key) { return group.send(small_group::keyed(key)); });
+  CHECK(group.leader->answer(group.last_id)->detail.starts_with("a follower's memory is full"));
 }
 
 }  // namespace cairn::testing::memory_test

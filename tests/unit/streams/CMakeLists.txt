@@ -2,7 +2,7 @@ cairn_test(stream_tests PROGRAM state_suite
   SRCS command_test.cpp durable_test.cpp import_test.cpp shares_test.cpp state_test.cpp store_test.cpp
     first_release_test.cpp dispatcher_test.cpp kafka_test.cpp lease_test.cpp subscription_test.cpp
     lease_gap_test.cpp removals_test.cpp removal_order_test.cpp ways_back_test.cpp usage_test.cpp
-    replace_test.cpp late_checkpoint_test.cpp
+    replace_test.cpp late_checkpoint_test.cpp state_memory_test.cpp
     slow_lease_test.cpp index_test.cpp slices_test.cpp compression_test.cpp erasure_test.cpp bucket_test.cpp
     bucket_tenure_test.cpp bucket_loss_test.cpp last_test.cpp lost_reads_test.cpp idle_test.cpp
     access_test.cpp bucket_settle_test.cpp

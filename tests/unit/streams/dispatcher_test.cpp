@@ -91,6 +91,8 @@ public:
     return id;
   }
 
+  [[nodiscard]] actors::applied_streams& streams() const { return *log_->streams(); }
+
   actors::dispatcher pulls{*this};
   std::vector<std::string> answers;
   std::map<v1::ConsumerCommand::WhatCase, int> written;  // through write()
@@ -151,6 +153,25 @@ TEST_CASE("dispatcher: an idle pull writes nothing, and ends with its wait") {
   log.settle(1ms);
   CHECK(log.answers == texts{"", ""});
   CHECK(log.written.empty());
+}
+
+TEST_CASE("dispatcher: a subscription reads ahead less if memory is short") {
+  const auto rows_after_a_pull = [](std::uint64_t budget_bytes, int others, std::uint32_t leases) {
+    pulled_log log;
+    log.streams().memory.set_budget(budget_bytes);
+    for (int i = 0; i < others; ++i)
+      log.run(creation_of(fmt::format("other{}", i), to_prefix_s()));
+    for (int i = 0; i < 100; ++i)
+      log.append(fmt::format("s{}", i), {"x"});
+    log.pull({.leases = leases});
+    log.settle();
+    CHECK(std::ranges::count(log.answers.at(0), '#') == leases);
+    return log.streams().memory_used()[actors::state_part::rows] / proto::cost::k_range;
+  };
+  CHECK(rows_after_a_pull(k_mib_bytes, 0, 1) == 100);
+  CHECK(rows_after_a_pull(k_mib_bytes, 9, 1) < 40);
+  CHECK(rows_after_a_pull(0, 0, 1) == 16);
+  CHECK(rows_after_a_pull(0, 0, 50) == 50);
 }
 
 TEST_CASE("dispatcher: 64 waiting pulls and one record write one advance and one lease") {

@@ -105,6 +105,25 @@ TEST_CASE(
   CHECK(s.fates() == "k...kkk");
 }
 
+TEST_CASE("removals: a prefix finds only its own rows, held or not") {
+  undoing s(proto::k_cluster_version_max);
+  s.lose("ended");
+  s.begin_undo("copy", s.lose("ab"));
+  for (const char* name : {"b", "a", "c"})
+    s.lose(name);
+  CHECK(s.loaded->kept().complete_from_ms() == 0);
+  s.now_ms += 5;
+  s.lose("ac");
+  for (const actors::stream_state* state : {&s.plain, s.loaded.get()}) {
+    using numbers = std::vector<std::uint64_t>;
+    CHECK(state->kept().numbers_under("a", 3) == numbers{2, 4, 6});
+    CHECK(state->kept().numbers_under("ab~1", 3) == numbers{2});
+    CHECK(state->kept().numbers_under("ended", 3) == numbers{});
+    CHECK_FALSE(state->kept().numbers_under("a", 2).has_value());
+    CHECK(state->kept().complete_from_ms() == s.now_ms - 5);
+  }
+}
+
 TEST_CASE("removals: neither time, space, the limit nor undo_ms 0 ends a row that an undo reads") {
   undoing s(proto::k_cluster_version_one_history);
   s.begin_undo("copy", s.lose("a"));

@@ -38,6 +38,22 @@ TEST_CASE("standby: it holds up only the end of a round, and not if that would s
   }
 }
 
+TEST_CASE("standby: its memory limits nobody, and a voter's does while it can hold the state") {
+  for (const bool stands_by : {true, false}) {
+    actors::round_ledger ledger;
+    ledger.set_members(k_near, std::vector{k_near, k_far}, std::vector(stands_by ? 1U : 0U, k_far));
+    ledger.hear(k_far, {.state_bytes_max = 1000}, k_second_ns);
+    const auto budget = [&](std::uint64_t state_bytes, std::uint64_t seconds) {
+      static_cast<void>(ledger.update({.state_bytes = state_bytes}, seconds * k_second_ns));
+      return ledger.progress().state_bytes_max;
+    };
+    CHECK(budget(1250, 2) == (stands_by ? 0 : 1000));
+    CHECK(budget(2000, 3) == 0);
+    CHECK(budget(500, 30) == (stands_by ? 0 : 1000));
+    CHECK(budget(500, 100) == 0);
+  }
+}
+
 TEST_CASE("standby: it is asked until it has applied the awaited entry") {
   actors::round_ledger ledger;
   ledger.set_members(k_near, std::vector{k_near, k_far}, std::vector{k_far});

@@ -423,11 +423,21 @@ TEST_CASE("store: a copy is durable by the time that its state is loaded") {
     each->fill(50, 1);
   leader.fill(20, 1);
   REQUIRE(leader.store->save().ok());
+  static bool has_freed_first = false;
+  has_freed_first = false;
+  s.log->streams()->memory.set_process(0, [] { has_freed_first = true; });
+  bool fits_twice = true;
+  SUBCASE("beside the old state") {}
+  SUBCASE("in its place, if the memory cannot hold both") {
+    s.log->streams()->memory.set_budget(0);
+    fits_twice = false;
+  }
   const actors::copy_wanted offer = offer_of(leader);
   s.store->catch_up(offer);
   for (int i = 0; i < 60 && s.log->streams()->summary().applied.entry.index < offer.index; ++i)
     s.work(1, &leader);
   CHECK(s.has(leader.kept));
+  CHECK(has_freed_first == !fits_twice);
   s.env.crash(crash_keep::at_random);
   REQUIRE(s.open().ok());
   CHECK(s.has(leader.kept));
