@@ -1,7 +1,7 @@
 cairn_library(base
   SRCS base/amount.cpp base/check.cpp base/checksum.cpp base/checksum_wide.cpp
-    base/cluster_settings.cpp base/errc.cpp base/log_line.cpp base/retirement.cpp base/rfc3339.cpp
-    base/read.cpp base/result.cpp base/text.cpp
+    base/cluster_settings.cpp base/errc.cpp base/log_line.cpp base/packed_map.cpp
+    base/retirement.cpp base/rfc3339.cpp base/read.cpp base/result.cpp base/text.cpp
   DEPS fmt::fmt PkgConfig::xxhash)
 # xxHash's inlined form relies on the optimiser; -Og cannot build it.
 set_source_files_properties(base/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2 SKIP_PRECOMPILE_HEADERS ON)
@@ -16,6 +16,7 @@ cairn_library(storage
     files/retired_file.cpp
     files/second_copy.cpp
     files/slot_file.cpp
+    files/spool.cpp
     files/whole_file.cpp
     log/background_work.cpp
     log/config_file.cpp

@@ -1,6 +1,7 @@
 #include "storage/base/checksum.hpp"
 
 #include "storage/base/checksum_wide.hpp"
+#include "storage/base/running_checksum.hpp"
 
 // Inlined for speed: short inputs would otherwise pay more for the call than for the hash.
 #define XXH_INLINE_ALL
@@ -36,6 +37,24 @@ std::uint64_t checksum64(std::span<const byte_span> pieces, std::uint64_t seed) 
   for (const auto piece : pieces)
     XXH3_64bits_update(&state, piece.data(), piece.size());
   return XXH3_64bits_digest(&state);
+}
+
+struct running_checksum::state {
+  XXH3_state_t xxh;
+};
+
+running_checksum::running_checksum() : state_(std::make_unique<state>()) {
+  XXH3_64bits_reset(&state_->xxh);
+}
+
+running_checksum::~running_checksum() = default;
+
+void running_checksum::add(std::string_view bytes) {
+  XXH3_64bits_update(&state_->xxh, bytes.data(), bytes.size());
+}
+
+std::uint64_t running_checksum::value() const {
+  return XXH3_64bits_digest(&state_->xxh);
 }
 
 hash128 checksum128(byte_span bytes) {

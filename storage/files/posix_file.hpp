@@ -1,5 +1,5 @@
 #pragma once
-// Private to posix_env: one open descriptor and its error messages.
+// Private to posix_env and spool: one open descriptor and its error messages.
 
 #include "storage/files/env.hpp"
 
