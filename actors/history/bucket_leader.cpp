@@ -354,7 +354,7 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
       tenure_.look(bucket_tenure::scope::catalogs);  // a job can take minutes
     if (!tenure_.is_current() || must_yield(job)) return std::nullopt;
     if (job.kind != job_kind::catalog) tenure_.renew_owner();
-    if (!job.bytes.empty()) sent = node_.bucket.upload(open_name(now.head), job.bytes);
+    if (!job.bytes.empty()) sent = node_.bucket.upload(open_name(now.head), job.bytes.text());
   }
   if (!own.settle(now_ns(), job.kind == job_kind::catalog ? "upload a catalog" : "upload a pack",
                   sent)) {
@@ -375,7 +375,7 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
 
 status bucket_leader::build(const history_facts& now, own_job& job, history_effects& out) {
   if (job.kind == job_kind::catalog) {
-    job.bytes = catalogs_.build(now.head, *job.commit.emplace().mutable_catalog());
+    job.bytes = catalogs_.build(now.head, *job.commit.emplace().mutable_catalog(), out.warnings);
     return {};
   }
   rewriter to(job.row.token(), job.row.begin());
@@ -397,7 +397,7 @@ status bucket_leader::build(const history_facts& now, own_job& job, history_effe
   // The new source of a lost pack may have passed more rounds than the pack had.
   if (now.has_proofs() && (uploads || adopts) && job.row.begin() < now.packs_end)
     note_compaction(job);
-  job.bytes = to.finish(job.row);
+  job.bytes = shared_bytes::from(to.finish(job.row));
   if (adopts && job.bytes.empty()) return error{errc::not_found, {}};
   v1::HistoryCommand::Commit& c = *job.commit.emplace().mutable_commit();
   *c.mutable_pack() = job.row;

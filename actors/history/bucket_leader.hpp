@@ -82,7 +82,7 @@ private:
     rebuild_plan plan{};  // to adopt, or to repeat a rewrite whose pack is lost
     // Built once, so that a late PUT cannot bring other bytes.
     maybe_command commit{};
-    std::string bytes{};
+    shared_bytes bytes{};
     std::uint64_t build_ns = 0;
     std::uint64_t commit_before = 0;  // HistoryRow.last_commit when it was built
     int failures = 0;

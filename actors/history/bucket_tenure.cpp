@@ -171,9 +171,8 @@ status bucket_tenure::read_foreign() {
   });
   for (const std::string& name : found_.foreign) {
     if (foreign_.contains(name)) continue;
-    auto catalog = read_catalog(node_.bucket.objects(), name);
+    auto catalog = read_catalog_without_streams(node_.bucket.objects(), name);
     if (!catalog && catalog.code() != errc::corruption) return catalog.error();
-    if (catalog) catalog->clear_streams();
     foreign_[name] = catalog ? *catalog : v1::Catalog();
   }
   return {};

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/state/upkeep/history_table.hpp"
+#include "storage/files/spool.hpp"
 #include "storage/objects/object_store.hpp"
 
 namespace cairn::actors {
@@ -14,5 +15,22 @@ namespace cairn::actors {
 /// Blocks. Errors of the store. corruption: the object is damaged for good.
 [[nodiscard]] result<v1::Catalog> read_catalog(storage::object_store& from,
                                                const std::string& name);
+/// The same, but without `streams`, which are checked and never in memory at once.
+[[nodiscard]] result<v1::Catalog> read_catalog_without_streams(storage::object_store& from,
+                                                               const std::string& name);
+
+/// Encodes a catalog whose list of streams is never in memory at once. One thread.
+class spooled_catalog {
+public:
+  explicit spooled_catalog(std::string directory);
+  void add_streams(std::string_view part);
+  /// Call it once. `rest` has the other fields. limit_reached: the list is too long for an object;
+  /// errors of the spool. @pre `rest` has no streams.
+  [[nodiscard]] result<shared_bytes> finish(const v1::Catalog& rest);
+
+private:
+  storage::spool bytes_;
+  status written_;
+};
 
 }  // namespace cairn::actors

@@ -1,31 +1,34 @@
 #include "actors/history/catalog_writer.hpp"
 
-#include "actors/history/catalog.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "actors/streams/upkeep/budget.hpp"
+#include "storage/base/running_checksum.hpp"
 
 namespace cairn::actors {
 namespace {
 
-/// Leaves room for the packs in the largest object.
-constexpr std::uint64_t k_catalog_streams_bytes_max = 200 * k_mib_bytes;
 /// A restore from the bucket undoes the deletions of at most this many intervals.
 constexpr std::uint64_t k_intervals_per_stream_list = 60;
 
 }  // namespace
 
-std::optional<std::string> catalog_writer::changed_streams(const v1::HistoryRow& head) {
-  const auto is_stored = [&] {
-    return hash_ == head.streams_catalog().streams_hash() &&
-           tenure_.found().catalogs.contains(name_of(head.streams_catalog())) &&
-           !tenure_.found().damaged_catalogs.contains(name_of(head.streams_catalog()));
-  };
+bool catalog_writer::is_stored(const v1::HistoryRow& head) const {
+  return hash_ == head.streams_catalog().streams_hash() &&
+         tenure_.found().catalogs.contains(name_of(head.streams_catalog())) &&
+         !tenure_.found().damaged_catalogs.contains(name_of(head.streams_catalog()));
+}
+
+bool catalog_writer::has_changed_streams(const v1::HistoryRow& head, spooled_catalog* to) {
   const std::uint64_t version = node_.with_state(stream_list_version);
   const bool is_first = !version_;  // each leader stores it anew, which mends any damage
-  if (std::exchange(version_, version) == version && is_stored()) return std::nullopt;
-  std::string list = encode_stream_list(*node_.streams);
-  hash_ = checksum64(as_byte_span(list)) | 1U;
-  return is_stored() && !is_first ? std::nullopt : std::optional(std::move(list));
+  if (std::exchange(version_, version) == version && is_stored(head)) return false;
+  running_checksum checksum;
+  encode_stream_list(*node_.streams, [&](std::string_view part) {
+    checksum.add(part);
+    if (to != nullptr) to->add_streams(part);
+  });
+  hash_ = checksum.value() | 1U;
+  return !is_stored(head) || is_first;
 }
 
 bool catalog_writer::is_due(const v1::HistoryRow& head) {
@@ -38,14 +41,15 @@ bool catalog_writer::is_due(const v1::HistoryRow& head) {
   // The version alone would not let an idle log rest: a catalog's own entries expire, and change
   // it.
   if (const std::uint64_t now_ns = node_.now_ns(); now_ns >= streams_at_ns_) {
-    has_new_streams_ = changed_streams(head).has_value();
+    has_new_streams_ = has_changed_streams(head, nullptr);
     streams_at_ns_ =
         now_ns + k_intervals_per_stream_list * head.catalog().interval_ms() * 1'000'000;
   }
   return has_new_streams_;
 }
 
-std::string catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& row) {
+shared_bytes catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& row,
+                                   std::vector<std::string>& warnings) {
   CAIRN_CHECK(is_catalog(open_name(head)), "no job for a catalog is open");
   const std::uint64_t begun_ns = node_.now_ns();
   v1::Catalog catalog;
@@ -58,19 +62,30 @@ std::string catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& ro
 
   has_new_streams_ = false;
   const std::uint64_t listed_from = node_.streams->summary().applied.next_position.value();
-  if (auto list = changed_streams(head); !list) {
-    catalog.set_streams_in(name_of(head.streams_catalog()));
-  } else if (list->size() <= k_catalog_streams_bytes_max) {
-    catalog.set_streams(*std::move(list));
-    catalog.set_streams_in(open_name(head));
-    row.set_streams_hash(hash_);
-  }
+  spooled_catalog with_streams(node_.spool_directory);
+  const bool has_changed = has_changed_streams(head, &with_streams);
   catalog.set_cut(encode_cut(*node_.streams, node_.history(&history_table::end), listed_from));
   row.set_job(head.last_job());
   row.set_token(head.open_token());
   row.set_interval_ms(catalog.interval_ms());
   *row.mutable_answers() = catalog.answers();
-  std::string bytes = encode_catalog(catalog);
+  shared_bytes bytes;
+  if (has_changed) {
+    catalog.set_streams_in(open_name(head));
+    if (auto whole = with_streams.finish(catalog)) {
+      bytes = *std::move(whole);
+      row.set_streams_hash(hash_);
+    } else if (!is_stored(head)) {
+      warnings.push_back(
+          "the catalog lacks the list of streams, so a restore from the bucket would use an older "
+          "one: " +
+          whole.error().detail);
+    }
+  }
+  if (bytes.empty()) {
+    catalog.set_streams_in(is_stored(head) ? name_of(head.streams_catalog()) : "");
+    bytes = shared_bytes::from(encode_catalog(catalog));
+  }
   if (node_.streams->summary().rules >= proto::k_cluster_version_undo)
     row.set_file_bytes(bytes.size());
 

@@ -3,10 +3,11 @@
 #pragma once
 
 #include "actors/history/bucket_tenure.hpp"
+#include "actors/history/catalog.hpp"
 
 namespace cairn::actors {
 
-/// For one leader. Owner: one thread. Does no I/O.
+/// For one leader. Owner: one thread. Does not use the bucket.
 class catalog_writer {
 public:
   /// `tenure` must outlive this.
@@ -14,12 +15,17 @@ public:
       : node_(node), tenure_(tenure) {}
 
   [[nodiscard]] bool is_due(const v1::HistoryRow& head);
-  /// Returns its bytes, and fills in `row`. @pre the open job of `head` is for a catalog.
-  [[nodiscard]] std::string build(const v1::HistoryRow& head, v1::CatalogRow& row);
+  /// Returns its bytes, and fills in `row`. A list that has no room is left out with a warning,
+  /// because uploads wait for the catalog, and may be what frees the disk.
+  /// @pre the open job of `head` is for a catalog.
+  [[nodiscard]] shared_bytes build(const v1::HistoryRow& head, v1::CatalogRow& row,
+                                   std::vector<std::string>& warnings);
 
 private:
-  /// Nothing: the bucket has it already.
-  [[nodiscard]] std::optional<std::string> changed_streams(const v1::HistoryRow& head);
+  /// True if the bucket has the last list that was built.
+  [[nodiscard]] bool is_stored(const v1::HistoryRow& head) const;
+  /// True if the list must be stored. It has then been added to `to`, unless that is null.
+  [[nodiscard]] bool has_changed_streams(const v1::HistoryRow& head, spooled_catalog* to);
 
   const history_context& node_;
   const bucket_tenure& tenure_;

@@ -33,6 +33,7 @@ struct history_context {
   std::shared_ptr<const storage::log_reader> log;
   owned_bucket bucket;
   history_config config{};
+  std::string spool_directory{};  ///< see storage::spool
   pack_ages ages{config.settle_ms};
   std::shared_ptr<pack_reader> packs = streams->tables()->history->reader;
   std::map<raft::node_id, std::string> standbys{};  ///< with their names

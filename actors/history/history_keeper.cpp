@@ -30,7 +30,8 @@ history_keeper::history_keeper(storage::env& env, history_keeper_config config,
             streams,
             std::move(log),
             {config_.history.target, config_.cluster_id, *streams},
-            config_.history} {}
+            config_.history,
+            config_.log_directory} {}
 
 void history_keeper::set_leading(bool leads) {
   if (!leads) leader_.reset();

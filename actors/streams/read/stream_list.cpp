@@ -137,11 +137,11 @@ std::uint64_t stream_list_version(const stream_state& state) {
   return checksum64(byte_span(std::as_bytes(std::span(facts))));
 }
 
-std::string encode_stream_list(const applied_streams& streams) {
+void encode_stream_list(const applied_streams& streams,
+                        const std::function<void(std::string_view)>& take) {
   // A later stream may have the name of one that is listed already.
   const std::uint64_t last_id = streams.with_state(
       [](const stream_state& state, const auto&) { return state.last_stream_id(); });
-  std::string list;
   for (std::uint64_t id = 0; id <= last_id;) {
     stream_list_part part{{.last_stream_id = last_id}};
     v1::SavedKafka kafka;
@@ -166,11 +166,12 @@ std::string encode_stream_list(const applied_streams& streams) {
       }
     });
     if (!kafka.topics().empty()) proto::attach(part.page, kafka);
-    put_text(list, proto::encode_page(part.page));
+    std::string bytes;
+    put_text(bytes, proto::encode_page(part.page));
     for (const storage::run_floor& floor : part.floors)
-      put_numbers(list, floor.bytes, floor.time_ms, floor.position);
+      put_numbers(bytes, floor.bytes, floor.time_ms, floor.position);
+    take(bytes);
   }
-  return list;
 }
 
 std::string encode_cut(const applied_streams& streams, std::uint64_t end,

@@ -12,9 +12,10 @@ namespace cairn::actors {
 /// after a restart or a copy.
 [[nodiscard]] std::uint64_t stream_list_version(const stream_state& state);
 
-/// Has each stream that exists from the call until the return. Never empty. Does no I/O, and locks
-/// the state for some streams at a time. Any thread.
-[[nodiscard]] std::string encode_stream_list(const applied_streams& streams);
+/// Passes on the list in parts, at least one. It has each stream that exists from the call until
+/// the return. Does no I/O, and locks the state for each part, but not during `take`. Any thread.
+void encode_stream_list(const applied_streams& streams,
+                        const std::function<void(std::string_view)>& take);
 
 /// A v1::JournalCut for packs that end at `end`. Call it after their list is made; `listed_from` is
 /// the applied position before that. Any thread.

@@ -15,6 +15,12 @@ namespace cairn::backup::history_test {
 namespace op = proto::op;
 using testing::append_of;
 
+std::string whole_list(const actors::applied_streams& streams) {
+  std::string list;
+  actors::encode_stream_list(streams, [&list](std::string_view part) { list += part; });
+  return list;
+}
+
 struct old_node : testing::bucket_test::tiered {
   old_node() {
     fill(200, 2);
@@ -146,7 +152,7 @@ struct lost_node : old_node {
       for (const auto& row : state.history().packs())
         *made.add_packs() = *row.second;
     });
-    made.set_streams(actors::encode_stream_list(*log->streams()));
+    made.set_streams(whole_list(*log->streams()));
     made.set_cut(actors::encode_cut(*log->streams(), made.packs().rbegin()->end(), UINT64_MAX));
     return made;
   }
@@ -283,7 +289,7 @@ TEST_CASE_FIXTURE(short_journal, "doubts about transactions outlast their ids") 
   CHECK(cut(inside).may_split());
   restore_plan plan;
   const auto take = [&](actors::stream_list_part& part) { return add_to_plan(part.page, plan); };
-  REQUIRE(actors::decode_stream_list(actors::encode_stream_list(*log->streams()), take).ok());
+  REQUIRE(actors::decode_stream_list(whole_list(*log->streams()), take).ok());
   CHECK(plan.has_transactions);
 }
 
@@ -432,7 +438,7 @@ TEST_CASE("the list of streams changes with its version, and not with appends or
   const auto look = [&] {
     const auto version = streams.with_state(
         [](const auto& state, const auto&) { return actors::stream_list_version(state); });
-    return std::pair(version, actors::encode_stream_list(streams));
+    return std::pair(version, whole_list(streams));
   };
   const auto check = [&](const proto::command& c, bool changes) {
     const auto before = look();
