@@ -5,7 +5,8 @@ cairn_library(backup KIND cold
   SRCS archive.cpp consumer_restore.cpp consumers.cpp cursor_places.cpp
     history_target.cpp inner_targets.cpp kafka.cpp locate.cpp missed_events.cpp restore.cpp
     saved_cluster.cpp seen_records.cpp target.cpp
-    take/backup.cpp take/gap_book.cpp take/journal_copy.cpp take/stream_trail.cpp take/waste.cpp
+    take/backup.cpp take/gap_book.cpp take/journal_copy.cpp take/stream_book.cpp
+    take/stream_trail.cpp take/waste.cpp
     plan/evidence.cpp plan/restore_plan.cpp plan/rewind.cpp plan/verdict.cpp plan/whole_point.cpp
     undo/merge.cpp undo/merged_topic.cpp undo/name_history.cpp undo/removal_index.cpp
     undo/undo.cpp

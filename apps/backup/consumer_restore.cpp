@@ -31,7 +31,7 @@ bool selects_any(const v1::SubscriptionSettings& settings, const name_set& names
 std::map<std::uint64_t, std::vector<v1::RangeRow>> restored_ranges(const restore_plan& plan,
                                                                    const filled_cluster& filled) {
   std::map<std::uint64_t, std::vector<v1::RangeRow>> all;
-  for (auto [id, row] : plan.consumers.ranges) {
+  for (v1::RangeRow row : plan.consumers.ranges()) {
     const auto stream = plan.streams.find(row.stream_id());
     if (stream == plan.streams.end()) continue;
     const log_range& bounds = stream->second.bounds;

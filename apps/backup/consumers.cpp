@@ -4,14 +4,23 @@
 
 namespace cairn::backup {
 
+std::generator<v1::RangeRow> saved_consumers::ranges() const {
+  for (auto at = packed_ranges.first(); at; at = packed_ranges.after(at->id)) {
+    v1::RangeRow row;
+    const bool parsed = row.ParseFromArray(at->text.data(), static_cast<int>(at->text.size()));
+    CAIRN_CHECK(parsed, "the range {} has changed in memory", at->id);
+    co_yield std::move(row);
+  }
+}
+
 result<std::string> saved_consumers::take(const proto::backup_page& page) {
   auto part = proto::attached<v1::SavedConsumers>(page);
   if (!part) return part.error();
-  if (part->starts_over()) ranges.clear();
+  if (part->starts_over()) packed_ranges = {};
   for (const std::uint64_t id : part->removed())
-    ranges.erase(id);
-  for (v1::RangeRow& row : *part->mutable_ranges())
-    ranges[row.id()].Swap(&row);
+    packed_ranges.set(id, {});
+  for (const v1::RangeRow& row : part->ranges())
+    packed_ranges.set(row.id(), row.SerializeAsString());
   for (const v1::SubscriptionRow& row : part->subscriptions())
     subscriptions[row.name()] = row;
   for (const v1::LogCursorRow& row : part->cursors())
@@ -37,7 +46,9 @@ consumer_names saved_consumers::limit_to(std::string_view prefix) {
     if (prefix.starts_with(named.second.prefix())) wider.cursors.insert(named.first);
     return true;
   });
-  std::erase_if(ranges, [&](const auto& row) { return !kept.contains(row.second.subscription()); });
+  for (const v1::RangeRow& row : ranges()) {
+    if (!kept.contains(row.subscription())) packed_ranges.set(row.id(), {});
+  }
   return wider;
 }
 
@@ -57,10 +68,11 @@ status saved_consumers::write(target& to, manifest& backup, const proto::backup_
     *part.add_subscriptions() = row;
   for (const auto& [name, row] : cursors)
     *part.add_cursors() = row;
-  auto next = ranges.begin();
+  auto rows = ranges();
+  auto next = rows.begin();
   do {
-    for (; next != ranges.end() && part.ranges_size() < k_parcel_ranges; ++next)
-      *part.add_ranges() = next->second;
+    for (; next != rows.end() && part.ranges_size() < k_parcel_ranges; ++next)
+      *part.add_ranges() = *next;
     // Readers take the limits from the last parcel, also those that ignore the rest of this one.
     proto::backup_page page{.begin = last.end,
                             .end = last.end,
@@ -72,7 +84,7 @@ status saved_consumers::write(target& to, manifest& backup, const proto::backup_
     const auto written = write_parcel(to, backup, page, true);
     if (!written) return written.error();
     backup.streams.push_back(*written);
-  } while (next != ranges.end());
+  } while (next != rows.end());
   return {};
 }
 

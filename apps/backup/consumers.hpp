@@ -3,7 +3,9 @@
 
 #include "apps/backup/archive.hpp"
 #include "proto/saved_consumers.hpp"
+#include "storage/base/packed_map.hpp"
 
+#include <generator>
 #include <map>
 #include <set>
 
@@ -20,9 +22,10 @@ struct consumer_names {
 struct saved_consumers {
   std::map<std::string, v1::SubscriptionRow> subscriptions;
   std::map<std::string, v1::LogCursorRow> cursors;
-  /// By id. They may still hold records that were trimmed or deleted.
-  std::map<std::uint64_t, v1::RangeRow> ranges;
+  packed_map packed_ranges;  ///< by id; serialised, because a node may have a million
 
+  /// By id. They may still hold records that were trimmed or deleted.
+  [[nodiscard]] std::generator<v1::RangeRow> ranges() const;
   /// Takes the part that is attached to a page with streams, and returns where the list continues.
   /// corruption.
   result<std::string> take(const proto::backup_page& page);

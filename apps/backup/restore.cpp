@@ -151,7 +151,8 @@ copying::source_traits restore_source::traits() const {
           .repeats = true,
           .has_future_times = options_.clamp_times,
           .bytes_max = std::max(plan_.source.live_bytes, total_bytes(plan_.source.records)),
-          .subscription_rows = plan_.consumers.ranges.size()};
+          .subscription_rows =
+              static_cast<std::uint64_t>(std::ranges::distance(plan_.consumers.ranges()))};
 }
 
 result<restore_summary> restore_source::run(target* backups) {

@@ -14,7 +14,10 @@ namespace {
 class backup_schedule : public std::enable_shared_from_this<backup_schedule> {
 public:
   backup_schedule(const node_config& node, std::string cluster_id)
-      : config_(node.backup), settle_(node.history.settle_ms), cluster_id_(std::move(cluster_id)) {}
+      : config_(node.backup),
+        settle_(node.history.settle_ms),
+        options_{.spool_directory = node.data_dir, .names_topics = false},
+        cluster_id_(std::move(cluster_id)) {}
 
   void run(net::backend& node, const std::stop_token& token) {
     const std::stop_callback on_stop(token, [this] {
@@ -115,7 +118,7 @@ private:
 
   status take(const backup::cluster_access& cluster, backup::target& target, bool full) {
     backup::pacer pace{stop_, config_.rate_bytes};
-    const auto made = backup::take_backup(cluster, target, "", full, pace);
+    const auto made = backup::take_backup(cluster, target, "", full, pace, options_);
     if (!made) return made.error();
     newest_ms_ = made->taken_ms;
     // Cairn syncs a directory itself.
@@ -214,6 +217,7 @@ private:
 
   const backup_config config_;
   const std::chrono::milliseconds settle_;
+  const backup::take_options options_;
   const std::string cluster_id_;
   std::atomic<bool> stop_ = false;
   std::unique_ptr<backup::target> watched_;  // never locked

@@ -5,10 +5,10 @@
 
 #include "apps/backup/saved_cluster.hpp"
 #include "apps/backup/take/journal_copy.hpp"
+#include "apps/backup/take/stream_book.hpp"
 #include "apps/backup/take/waste.hpp"
 #include "proto/breaks.hpp"
 #include "proto/lost_records.hpp"
-#include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
 #include <future>
@@ -60,8 +60,14 @@ enum class history_use : std::uint8_t {
 class backing_up {
 public:
   backing_up(const cluster_access& cluster, target& to, const std::string& prefix, pacer& pace,
-             history_use use)
-      : cluster_(cluster), checks_(cluster), to_(to), pace_(pace), use_(use) {
+             history_use use, const take_options& options)
+      : cluster_(cluster),
+        checks_(cluster),
+        to_(to),
+        pace_(pace),
+        use_(use),
+        names_topics_(options.names_topics),
+        streams_(options.spool_directory) {
     made_.cluster_id = cluster.id;
     made_.prefix = prefix;
   }
@@ -78,7 +84,7 @@ public:
       if (round == k_rounds_max) return too_slow();
       if (lacks_deletions_) start_over();
       done = list();
-      if (done && lacks_a_start(trails_, listed_) && std::exchange(may_repeat, false)) start_over();
+      if (done && lacks_a_start() && std::exchange(may_repeat, false)) start_over();
       if (done) done = copy();
     }
     if (done && skipped_) done = write_skipped();
@@ -102,18 +108,7 @@ private:
     if (!objects) return objects.error();
     const status known = read_parcels(to_, last, last.streams, [this](proto::backup_page& page) {
       book_.inherit(page);
-      for (const proto::saved_stream& s : page.streams) {
-        // Without the bucket, the cluster may name a lower offset than it did then.
-        trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value(),
-                         use_ == history_use::all ? 0 : s.bounds.lowest.value()};
-        if (use_ != history_use::all) last_ends_[s.id] = s.bounds.next;
-      }
-      // It also does where a gap has grown backwards, over records that had expired.
-      for (const proto::compaction_mark& mark : page.marks) {
-        if (!trails_.contains(mark.stream)) continue;
-        trails_[mark.stream].trimmed_to = trails_[mark.stream].from;
-        trails_[mark.stream].has_gaps = true;
-      }
+      streams_.inherit(page, use_ == history_use::all);
       return status();
     });
     const status same = check_history(last.records, last.log_ms);
@@ -143,9 +138,7 @@ private:
 
   /// From here on, it is a full backup.
   void start_over() {
-    for (auto& [id, trail] : trails_)
-      trail = {};
-    last_ends_.clear();
+    streams_.start_over();
     overtaken_.clear();
     made_.records.clear();
     made_.cleaned_to = 0;
@@ -155,25 +148,24 @@ private:
 
   // Without the bucket, the list may include expired values. Compaction has skipped those, so the
   // backup must have each tombstone that follows them.
-  status check_estimate(const proto::compaction_mark& mark) {
-    if (use_ == history_use::all ||
-        mark.purged_offset <=
-            std::max(listed_.at(mark.stream).lowest, last_ends_[mark.stream]).value())
-      return {};
-    const name_set names = topics_where([&mark](std::uint64_t id) { return id == mark.stream; });
+  status check_estimate(const proto::compaction_mark& mark, record_offset needed_from) {
+    if (use_ == history_use::all || mark.purged_offset <= needed_from.value()) return {};
+    const auto names = streams_.topics_where([&](std::uint64_t id) { return id == mark.stream; });
+    if (!names) return names.error();
     return error{errc::unavailable,
                  fmt::format("compaction of '{}' has purged tombstones since the last backup, so "
                              "deleted keys could come back; try again when the bucket works",
-                             *names.begin())};
+                             *names->begin())};
   }
 
   // A chain that has missed a purge starts again, which also frees its replaced records. A full
   // backup would only miss the next one, so it goes on, and reread() mends that stream.
-  status check_marks(std::span<const proto::compaction_mark> marks) {
+  status check_marks(std::ranges::input_range auto&& marks) {
     for (const proto::compaction_mark& mark : marks) {
-      if (!listed_.contains(mark.stream)) continue;
-      if (auto safe = check_estimate(mark); !safe) return safe;
-      if (!book_.lacks_deletions(mark, trails_[mark.stream].to)) continue;
+      const auto [has, listed, last_end] = streams_.of(mark.stream);
+      if (!listed) continue;
+      if (auto safe = check_estimate(mark, std::max(listed->lowest, last_end)); !safe) return safe;
+      if (!book_.lacks_deletions(mark, has.to)) continue;
       lacks_deletions_ = is_incremental_;
       if (lacks_deletions_) return error{errc::unavailable, "tombstones were purged"};
       overtaken_[mark.stream] = std::max(overtaken_[mark.stream], mark.compacted_offset);
@@ -182,28 +174,20 @@ private:
     return {};
   }
 
-  [[nodiscard]] name_set topics_where(const std::function<bool(std::uint64_t)>& has_stream) const {
-    name_set topics;
-    for (const shared_bytes& list : lists_) {
-      const auto page = proto::decode_page(list);
-      for (const proto::saved_stream& s : page->streams) {
-        if (has_stream(s.id)) topics.emplace(first_partition_of(s.name));
-      }
-    }
-    return topics;
-  }
-
   /// Hides the copied values whose tombstones were purged. Not paced: it must outrun the rounds.
   status reread() {
     if (overtaken_.empty()) return {};
     const auto is_overtaken = [this](std::uint64_t id) { return overtaken_.contains(id); };
-    for (const std::string& topic : topics_where(is_overtaken)) {
-      stream_trails seen;
+    const auto topics = streams_.topics_where(is_overtaken);
+    if (!topics) return topics.error();
+    for (const std::string& topic : *topics) {
+      std::unordered_map<std::uint64_t, stream_trail> seen;
       const auto take = [&](proto::backup_page& page) -> status {
         for (const proto::saved_run& r : page.runs) {
           if (!is_overtaken(r.stream)) continue;
           seen[r.stream].follow(r);
-          const std::uint64_t end = std::min(overtaken_.at(r.stream), trails_[r.stream].to);
+          const std::uint64_t end =
+              std::min(overtaken_.at(r.stream), streams_.of(r.stream).trail.to);
           if (auto hidden = book_.hide_removed(r, end); !hidden)
             return error{hidden.code(), fmt::format("'{}' purges its tombstones too soon: {}",
                                                     topic, hidden.error().detail)};
@@ -214,9 +198,8 @@ private:
       };
       if (auto read = cluster_.read_runs(topic, 0, copied_to(), take); !read) return read;
       for (const auto& [id, has] : seen) {
-        const auto bounds = listed_.find(id);
-        if (bounds != listed_.end() && has.from <= bounds->second.lowest.value() &&
-            has.to >= bounds->second.next.value())
+        const auto listed = streams_.of(id).listed;
+        if (listed && has.from <= listed->lowest.value() && has.to >= listed->next.value())
           book_.is_clean(id, overtaken_.extract(id).mapped());
       }
     }
@@ -224,11 +207,15 @@ private:
   }
 
   [[nodiscard]] error too_slow() const {
-    const name_set names = topics_where([this](std::uint64_t id) { return !has_all_of(id); });
+    const auto lacks_some = [this](std::uint64_t id) {
+      const stream_facts facts = streams_.of(id);
+      return facts.listed && !has_all_of(id, facts.trail, *facts.listed);
+    };
+    const auto names = streams_.topics_where(lacks_some, 1);
     return {errc::unavailable,
             fmt::format("records were removed faster than the backup could copy them{}; increase "
                         "--rate, or --backup-rate-bytes for a schedule",
-                        names.empty() ? "" : ", such as in '" + *names.begin() + "'")};
+                        !names || names->empty() ? "" : ", such as in '" + *names->begin() + "'")};
   }
 
   // Also for a full backup: a point before it uses the parcels of the previous one.
@@ -268,18 +255,18 @@ private:
   }
 
   /// True if live records before this run have not been copied.
-  [[nodiscard]] bool follows_gap(const proto::saved_run& r) const {
-    return is_live(r) &&
-           r.offset > std::max(trails_.at(r.stream).to, listed_.at(r.stream).lowest.value());
+  [[nodiscard]] static bool follows_gap(const proto::saved_run& r, const stream_facts& facts) {
+    return facts.listed && r.offset > std::max(facts.trail.to, facts.listed->lowest.value());
   }
 
   // A node that starts from an old copy of its disk reuses positions, terms and offsets. If the
   // newest live run in the parcels' range matches the cluster's, all earlier runs match too.
   status check_history(std::span<const parcel> parcels, unix_ms end_ms) {
     if (!parcels.empty() && parcels.back().end > made_.position) return other_history();
-    for (const auto& [id, bounds] : listed_) {
-      if (bounds.next.value() < trails_[id].to) return other_history();
-    }
+    const auto is_ahead = [](std::uint64_t, const stream_trail& has, log_range listed) {
+      return listed.next.value() < has.to;
+    };
+    if (streams_.any_listed(is_ahead)) return other_history();
     pacer pace{pace_.stop, pace_.bytes_per_s};
     std::optional<proto::saved_run> newest;
     const auto find = [&](proto::backup_page& page) -> status {
@@ -323,32 +310,29 @@ private:
   void follow(const proto::backup_page& page) {
     made_.has_gaps |= page.is_later();
     made_.cleaned_to = std::max(made_.cleaned_to, page.cleaned_to);
-    for (const proto::saved_run& r : page.runs)
-      trails_[r.stream].follow(r);
+    for (const proto::saved_run& r : page.runs) {
+      stream_facts facts = streams_.of(r.stream);
+      facts.trail.follow(r);
+      streams_.set(r.stream, facts);
+    }
   }
 
   status list(int attempt = 1) {
-    lists_.clear();
-    listed_.clear();
-    proto::backup_page all;  // the marks of all pages, and the open ranges of the last
+    streams_.begin_list();
+    book_.begin_list();
+    std::vector<proto::saved_range> open;  // with consumers, several pages end the list
+    std::optional<std::uint64_t> last_id;
     bool ids_jump = false;
     made_.taken_ms = wall_clock_ms();
-    bool was_empty = false;
-    const auto take = [&](proto::backup_page& page) {
-      if (lists_.empty()) listed_from_ = page.begin;
-      if (std::exchange(was_empty, page.streams.empty() && page.defaults.empty()))
-        lists_.pop_back();
+    const auto take = [&](proto::backup_page& page) -> status {
+      if (!last_id) listed_from_ = page.begin;
       made_.position = page.end;
       made_.log_ms = page.time_ms;
-      for (const proto::saved_stream& s : page.streams) {
-        listed_[s.id] = s.bounds;
-        trails_.try_emplace(s.id);
-      }
-      const std::uint64_t last_id = std::exchange(all.last_stream_id, page.last_stream_id);
-      ids_jump |= last_id != 0 && page.last_stream_id >= last_id + k_break_distance_min;
-      all.marks.insert(all.marks.end(), page.marks.begin(), page.marks.end());
-      all.open = std::exchange(page.open, {});
-      lists_.push_back(shared_bytes::from(proto::encode_page(page)));
+      const std::uint64_t before = std::exchange(last_id, page.last_stream_id).value_or(0);
+      ids_jump |= before != 0 && page.last_stream_id >= before + k_break_distance_min;
+      book_.listed(page);
+      open = std::exchange(page.open, {});
+      if (auto added = streams_.add_page(page); !added) return added;
       return pace_.pass({});  // its only run has no records
     };
     auto found = list_all(checks_, made_.prefix, proto::k_consumers_start, take);
@@ -359,8 +343,7 @@ private:
                    "restores kept adding streams while the backup listed them; try again when "
                    "they have finished"};
     if (ids_jump) return list(attempt + 1);
-    book_.begin_list();
-    book_.listed(all);
+    book_.end_list(std::move(open));
     consumers_ = *std::move(found);
     made_.partial = consumers_.limit_to(made_.prefix);
     made_.consumers = consumers_.names();
@@ -369,8 +352,8 @@ private:
   }
 
   [[nodiscard]] bool is_live(const proto::saved_run& r) const {
-    const auto found = listed_.find(r.stream);
-    return found != listed_.end() && r.offset + r.count > found->second.lowest.value();
+    const auto listed = streams_.of(r.stream).listed;
+    return listed && r.offset + r.count > listed->lowest.value();
   }
 
   // A node also sends the runs of deleted streams, whose names it has forgotten. A deletion is kept
@@ -378,7 +361,7 @@ private:
   [[nodiscard]] bool has_prefix(const proto::saved_run& r) const {
     if (const auto event = event_of(r); event && (r.stream == 0 || is_deletion(r)))
       return event->stream.starts_with(made_.prefix);
-    return made_.prefix.empty() || trails_.contains(r.stream);
+    return made_.prefix.empty() || streams_.knows(r.stream);
   }
 
   /// Drops the dead records and the events from before the previous backup: earlier points in time
@@ -386,9 +369,9 @@ private:
   bool drop_dead(proto::backup_page& page) const {
     bool drops = false;
     for (proto::saved_run& r : page.runs) {
-      if (r.position >= last_position_ || !is_live(r)) continue;
-      const std::uint64_t lowest = listed_.at(r.stream).lowest.value();
-      if (r.offset >= lowest) continue;
+      const auto listed = r.position < last_position_ ? streams_.of(r.stream).listed : std::nullopt;
+      const std::uint64_t lowest = listed ? listed->lowest.value() : 0;
+      if (r.offset >= lowest || r.offset + r.count <= lowest) continue;
       split_off(r, lowest - r.offset);
       drops = true;
     }
@@ -429,15 +412,17 @@ private:
       if (auto whole = check_marks(page.marks); !whole) return whole;
       book_.copied(page);
       for (proto::saved_run& r : page.runs) {
-        if (const std::uint64_t has = trails_[r.stream].to; r.count > 0 && r.offset < has) {
+        stream_facts facts = streams_.of(r.stream);
+        if (const std::uint64_t has = facts.trail.to; r.count > 0 && r.offset < has) {
           // Gaps overlap each other, and records that another node has not removed yet.
-          if (!r.sparse && !trails_[r.stream].has_gaps) return other_history();
+          if (!r.sparse && !facts.trail.has_gaps) return other_history();
           if (r.offset + r.count <= has) continue;
           split_off(r, has - r.offset);
         }
-        if (skipped_ && follows_gap(r))
+        if (skipped_ && follows_gap(r, facts))
           return error{errc::unavailable, "new records are in the bucket"};
-        trails_[r.stream].follow(r);
+        facts.trail.follow(r);
+        streams_.set(r.stream, facts);
         next.runs.push_back(std::move(r));
       }
       made_.cleaned_to = std::max(made_.cleaned_to, page.cleaned_to);
@@ -465,12 +450,16 @@ private:
   [[nodiscard]] bool is_complete() const {
     // Only the runs show what happened to a stream after its row was read.
     if (made_.cleaned_to > listed_from_) return false;
-    return std::ranges::all_of(listed_, [this](const auto& row) { return has_all_of(row.first); });
+    return !streams_.any_listed(std::not_fn(std::bind_front(&backing_up::has_all_of, this)));
   }
 
-  [[nodiscard]] bool has_all_of(std::uint64_t id) const {
-    const stream_trail& has = trails_.at(id);
-    const log_range& listed = listed_.at(id);
+  [[nodiscard]] bool lacks_a_start() const {
+    return streams_.any_listed([](std::uint64_t, const stream_trail& has, log_range listed) {
+      return has.lacks_start(listed);
+    });
+  }
+
+  [[nodiscard]] bool has_all_of(std::uint64_t id, const stream_trail& has, log_range listed) const {
     const std::uint64_t lowest = std::max(listed.lowest.value(), has.trimmed_to);
     const std::uint64_t next = std::max(listed.next.value(), has.to);
     return has.deleted || lowest == next ||
@@ -486,13 +475,13 @@ private:
       names[s.id] = s.name;
     kafka_names found = kafka.names([&names](std::uint64_t id) { return names[id]; });
     made_.has_kafka |= !found.empty();
-    made_.kafka.topics.merge(found.topics);
+    if (names_topics_) made_.kafka.topics.merge(found.topics);
     made_.kafka.groups.merge(found.groups);
     return {};
   }
 
   status write_streams() {
-    const auto is_ours = [this](std::uint64_t id) { return trails_.contains(id); };
+    const auto is_ours = [this](std::uint64_t id) { return streams_.knows(id); };
     if (auto kept = made_.prefix.empty() ? status() : journal_.keep(is_ours); !kept) return kept;
     // Read last, so that it has the latest revocations.
     auto around = read_cluster(cluster_);
@@ -502,11 +491,11 @@ private:
                    "a restore with --replace began during the backup; try again"};
     if (!made_.prefix.empty()) around->clear_rows();
     made_.has_cluster = around->has_rows();
-    for (const shared_bytes& list : lists_) {
-      proto::backup_page page = *proto::decode_page(list);
-      std::erase_if(page.streams, [this](const auto& s) { return trails_[s.id].deleted; });
+    return streams_.read_pages([&](proto::backup_page& page, bool is_last) -> status {
+      std::erase_if(page.streams,
+                    [this](const auto& s) { return streams_.of(s.id).trail.deleted; });
       for (proto::saved_stream& s : page.streams) {
-        const stream_trail& has = trails_[s.id];
+        const stream_trail has = streams_.of(s.id).trail;
         s.bounds = {std::max(s.bounds.lowest, record_offset(has.trimmed_to)),
                     std::max(s.bounds.next, record_offset(has.to))};
         s.last_append_ms = std::max(s.last_append_ms, has.last_ms);
@@ -514,22 +503,22 @@ private:
         made_.record_count += s.bounds.next.since(s.bounds.lowest);
         made_.live_bytes += s.bytes;
       }
-      if (&list == &lists_.back()) book_.complete(page);
+      if (is_last) book_.complete(page);
       made_.has_gaps |= page.is_later();
       if (auto current = journal_.update(page); !current) return current;
       if (auto noted = note_kafka(page); !noted) return noted;
-      if (&list == &lists_.back()) {
+      if (is_last) {
         journal_.move_to(page);
         save_cluster(*around, page);
       }
       const auto written = write_parcel(to_, made_, page, true);
       if (!written) return written.error();
       made_.streams.push_back(*written);
-    }
-    const proto::backup_page last = *proto::decode_page(lists_.back());
-    made_.has_old_offsets =
-        !journal_.covers_list() && last.has_transactions && !made_.kafka.groups.empty();
-    return consumer_count(last) == 0 ? status() : consumers_.write(to_, made_, last);
+      if (!is_last) return {};
+      made_.has_old_offsets =
+          !journal_.covers_list() && page.has_transactions && !made_.kafka.groups.empty();
+      return consumer_count(page) == 0 ? status() : consumers_.write(to_, made_, page);
+    });
   }
 
   const cluster_access& cluster_;
@@ -537,6 +526,7 @@ private:
   target& to_;
   pacer& pace_;
   const history_use use_;
+  const bool names_topics_;
   std::optional<proto::backup_page> skipped_;  // see skip_bucket()
   taken_backup made_;
   gap_book book_;
@@ -546,11 +536,8 @@ private:
   bool was_overtaken_ = false;
   journal_copy journal_;
   saved_consumers consumers_;
-  std::uint64_t last_position_ = 0;                             // of the previous backup
-  std::unordered_map<std::uint64_t, record_offset> last_ends_;  // of its streams
-  stream_trails trails_;
-  std::vector<shared_bytes> lists_;  // encoded, which takes a fifth of the memory
-  std::unordered_map<std::uint64_t, log_range> listed_;
+  std::uint64_t last_position_ = 0;  // of the previous backup
+  stream_book streams_;
   std::uint64_t listed_from_ = 0;  // the position when the list began
 };
 
@@ -570,14 +557,18 @@ status check_owner(const manifest& newest, const std::string& cluster_id,
 }
 
 result<taken_backup> take_backup(const cluster_access& cluster, target& to,
-                                 const std::string& prefix, bool full, pacer& pace) {
+                                 const std::string& prefix, bool full, pacer& pace,
+                                 const take_options& options) {
   const auto last = newest_manifest(to);
   if (!last) return last.error();
-  auto first = backing_up(cluster, to, prefix, pace, history_use::all).run(*last, full);
+  const auto attempt = [&](history_use use) {
+    return backing_up(cluster, to, prefix, pace, use, options).run(*last, full);
+  };
+  auto first = attempt(history_use::all);
   if (first || full || last->number == 0 || !is_of_bucket(first.error())) return first;
-  auto made = backing_up(cluster, to, prefix, pace, history_use::nothing).run(*last, false);
+  auto made = attempt(history_use::nothing);
   if (made.code() == errc::unavailable)  // the bucket may have lost only older packs
-    made = backing_up(cluster, to, prefix, pace, history_use::new_records).run(*last, false);
+    made = attempt(history_use::new_records);
   if (!made)
     return is_of_bucket(made.error())
                ? made.error()

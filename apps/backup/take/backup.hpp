@@ -24,14 +24,21 @@ struct taken_backup : manifest {
   std::string warning;           ///< set if it has gone on without the bucket of the history
 };
 
+/// A node sets both, because it has no memory for the names of all streams.
+struct take_options {
+  std::string spool_directory{};  ///< for a long list of streams; empty: that stays in memory
+  bool names_topics = true;       ///< in taken_backup::kafka
+};
+
 /// Adds a backup of the streams with the prefix, and of their consumers. Reuses the parcels of an
 /// interrupted backup and, unless `full`, those of the newest backup. With `full`, it has no dead
 /// record from before the newest backup. Blocks. invalid_argument: see check_owner(), or the target
 /// has records that the log has lost; unavailable: records were removed faster than they were
-/// copied; errors of cluster and target.
+/// copied; errors of cluster, target and spool.
 /// @pre the target is locked.
 result<taken_backup> take_backup(const cluster_access& cluster, target& to,
-                                 const std::string& prefix, bool full, pacer& pace);
+                                 const std::string& prefix, bool full, pacer& pace,
+                                 const take_options& options = {});
 
 [[nodiscard]] unix_ms wall_clock_ms();
 

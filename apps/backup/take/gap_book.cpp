@@ -1,6 +1,7 @@
 #include "apps/backup/take/gap_book.hpp"
 
 #include "proto/record_codec.hpp"
+#include "storage/base/varint.hpp"
 
 #include <utility>
 
@@ -11,6 +12,15 @@ std::pair<std::uint64_t, std::uint64_t> start_of_range(const proto::saved_range&
   return {range.stream, range.first};
 }
 
+proto::compaction_mark unpack_mark(std::uint64_t stream, std::string_view row) {
+  const packed_numbers numbers = unpack_numbers(row);
+  return {stream, numbers[0], numbers[1], numbers[2]};
+}
+
+std::uint64_t offset_in(const packed_map& offsets, std::uint64_t stream) {
+  return unpack_numbers(offsets.find(stream))[0];
+}
+
 }  // namespace
 
 void gap_book::inherit(const proto::backup_page& page) {
@@ -19,18 +29,32 @@ void gap_book::inherit(const proto::backup_page& page) {
 }
 
 void gap_book::begin_list() {
-  was_open_ = std::exchange(open_, {});
   marks_.clear();
-  listed_compacted_.clear();
+  listed_compacted_ = {};
 }
 
-// With consumers, several pages end the list. The last one counts.
 void gap_book::listed(const proto::backup_page& page) {
-  open_ = page.open;
-  std::ranges::sort(open_, {}, start_of_range);
   for (const proto::compaction_mark& mark : page.marks)
-    listed_compacted_[mark.stream] = mark.compacted_offset;
-  marks_.insert(marks_.end(), page.marks.begin(), page.marks.end());
+    listed_compacted_.set(mark.stream, pack_numbers({mark.compacted_offset}));
+  add_marks(page);
+}
+
+void gap_book::end_list(std::vector<proto::saved_range> open) {
+  was_open_ = std::exchange(open_, std::move(open));
+  std::ranges::sort(open_, {}, start_of_range);
+}
+
+void gap_book::add_marks(const proto::backup_page& page) {
+  for (const proto::compaction_mark& mark : page.marks)
+    put_numbers(marks_, mark.stream, mark.compact_to, mark.compacted_offset, mark.purged_offset);
+}
+
+std::generator<proto::compaction_mark> gap_book::listed_marks() const {
+  for (varint_reader from(marks_); !from.empty();) {
+    proto::compaction_mark mark;
+    from.numbers(mark.stream, mark.compact_to, mark.compacted_offset, mark.purged_offset);
+    co_yield mark;
+  }
 }
 
 std::optional<std::uint64_t> gap_book::take_ended() {
@@ -48,7 +72,7 @@ std::optional<std::uint64_t> gap_book::take_ended() {
 // The cluster may have forgotten the abort, but not the gap. A replaced record is as good.
 void gap_book::decided(const proto::backup_page& page) {
   copied(page);
-  marks_.insert(marks_.end(), page.marks.begin(), page.marks.end());
+  add_marks(page);
   for (proto::saved_run r : page.runs) {
     if (!r.is_gap()) continue;
     while (const auto range = ended_.first_in(r)) {
@@ -74,22 +98,20 @@ void gap_book::copied(const proto::backup_page& page) {
     if (!r.is_gap() && known_aborts_.size() != 0) hide_known_aborts(r);
   }
   for (const proto::compaction_mark& mark : page.marks) {
-    proto::compaction_mark& most = highest_.try_emplace(mark.stream, mark).first->second;
-    most.compact_to = std::max(most.compact_to, mark.compact_to);
-    most.compacted_offset = std::max(most.compacted_offset, mark.compacted_offset);
-    most.purged_offset = std::max(most.purged_offset, mark.purged_offset);
+    const proto::compaction_mark most = unpack_mark(mark.stream, highest_.find(mark.stream));
+    highest_.set(mark.stream, pack_numbers({std::max(most.compact_to, mark.compact_to),
+                                            std::max(most.compacted_offset, mark.compacted_offset),
+                                            std::max(most.purged_offset, mark.purged_offset)}));
   }
 }
 
 bool gap_book::lacks_deletions(const proto::compaction_mark& mark, std::uint64_t copied_to) {
-  std::uint64_t& clean_to = clean_to_[mark.stream];
   if (copied_to == 0) {
-    clean_to = mark.compacted_offset;
-    hidden_from_.erase(mark.stream);
+    is_clean(mark.stream, mark.compacted_offset);
   } else if (const auto hidden = hidden_from_.find(mark.stream); hidden != hidden_from_.end()) {
     copied_to = std::min(copied_to, hidden->second);
   }
-  return mark.purged_offset > std::max(copied_to, clean_to);
+  return mark.purged_offset > std::max(copied_to, offset_in(clean_to_, mark.stream));
 }
 
 status gap_book::hide_removed(const proto::saved_run& r, std::uint64_t end) {
@@ -108,26 +130,22 @@ status gap_book::hide_removed(const proto::saved_run& r, std::uint64_t end) {
 }
 
 void gap_book::is_clean(std::uint64_t stream, std::uint64_t compacted_offset) {
-  clean_to_[stream] = compacted_offset;
+  clean_to_.set(stream, pack_numbers({compacted_offset}));
   hidden_from_.erase(stream);
 }
 
 bool gap_book::lacks_keys(std::uint64_t stream, log_range listed) const {
-  const auto seen = highest_.find(stream);
-  if (seen == highest_.end() || seen->second.compact_to <= listed.lowest.value()) return false;
+  const std::uint64_t compact_to = unpack_mark(stream, highest_.find(stream)).compact_to;
+  if (compact_to <= listed.lowest.value()) return false;
   const auto open = std::ranges::lower_bound(open_, stream, {}, &proto::saved_range::stream);
-  return seen->second.compact_to >
+  return compact_to >
          (open != open_.end() && open->stream == stream ? open->first : listed.next.value());
 }
 
 bool gap_book::is_purged_since_list(std::uint64_t stream) const {
-  const auto seen = highest_.find(stream);
-  const auto clean = clean_to_.find(stream);
-  if (seen == highest_.end() || clean == clean_to_.end()) return false;
-  const auto listed = listed_compacted_.find(stream);
-  // lacks_deletions() handles a purge above `clean`.
-  return std::min(seen->second.purged_offset, clean->second) >
-         (listed == listed_compacted_.end() ? 0 : listed->second);
+  const std::uint64_t purged = unpack_mark(stream, highest_.find(stream)).purged_offset;
+  // lacks_deletions() handles a purge above `clean_to_`.
+  return std::min(purged, offset_in(clean_to_, stream)) > offset_in(listed_compacted_, stream);
 }
 
 bool gap_book::has_open_below(std::uint64_t position) const {
@@ -138,8 +156,12 @@ bool gap_book::has_open_below(std::uint64_t position) const {
 void gap_book::complete(proto::backup_page& page) const {
   page.open = open_;
   page.aborted = aborted_.all();
-  for (const auto& [stream, mark] : highest_)
-    page.marks.push_back(mark);
+  std::size_t count = page.marks.size();  // a vector that grows needs up to three times as much
+  for (auto row = highest_.first(); row; row = highest_.after(row->id))
+    ++count;
+  page.marks.reserve(count);
+  for (auto row = highest_.first(); row; row = highest_.after(row->id))
+    page.marks.push_back(unpack_mark(row->id, row->text));
 }
 
 }  // namespace cairn::backup

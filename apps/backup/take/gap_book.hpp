@@ -4,8 +4,9 @@
 
 #include "apps/backup/archive.hpp"
 #include "proto/journal.hpp"
+#include "storage/base/packed_map.hpp"
 
-#include <map>
+#include <generator>
 #include <span>
 #include <unordered_map>
 
@@ -23,9 +24,11 @@ public:
   void inherit(const proto::backup_page& page);
   /// The previous backup's parcels are not used.
   void start_over() { aborted_ = {}; }
-  /// Call it before the pages of each list.
+  /// Call it before the pages of each list. A list that does not end may begin again.
   void begin_list();
   void listed(const proto::backup_page& page);
+  /// `open` are the ranges of its last page.
+  void end_list(std::vector<proto::saved_range> open);
   /// After the list. A node that has forgotten the abort may still send the records.
   void was_aborted(const proto::saved_range& range) { known_aborts_.add(range); }
 
@@ -45,7 +48,7 @@ public:
   [[nodiscard]] status hide_removed(const proto::saved_run& r, std::uint64_t end);
   /// hide_removed() has seen all copied offsets below this `compacted_offset`.
   void is_clean(std::uint64_t stream, std::uint64_t compacted_offset);
-  [[nodiscard]] const std::vector<proto::compaction_mark>& listed_marks() const { return marks_; }
+  [[nodiscard]] std::generator<proto::compaction_mark> listed_marks() const;
   /// True if a record that is missing was replaced by one that the list does not have as committed.
   [[nodiscard]] bool lacks_keys(std::uint64_t stream, log_range listed) const;
   /// True if a tombstone is missing that was compacted after the list. Its value may have been
@@ -57,19 +60,21 @@ public:
 
 private:
   void hide_known_aborts(proto::saved_run r);
+  void add_marks(const proto::backup_page& page);
 
   range_set known_aborts_;
   std::vector<proto::saved_range> open_;  // at the end of the list; sorted
   std::vector<proto::saved_range> was_open_;
   range_set ended_;
-  range_set aborted_;                                        // parcels have their records
-  std::vector<proto::compaction_mark> marks_;                // of the list, and of decided()
-  std::map<std::uint64_t, proto::compaction_mark> highest_;  // that a page has shown
-  std::unordered_map<std::uint64_t, std::uint64_t> listed_compacted_;  // as of the latest list
+  range_set aborted_;  // parcels have their records
+  // Each stream may have gaps, so these numbers are packed.
+  std::string marks_;            // of the list, and of decided()
+  packed_map highest_;           // the three offsets of a mark, as high as a page has shown them
+  packed_map listed_compacted_;  // as of the latest list
   // The first offset that decided() has taken as aborted. It may be a purged tombstone instead.
   std::unordered_map<std::uint64_t, std::uint64_t> hidden_from_;
   // A tombstone below this offset had no older value when the chain began to copy the stream.
-  std::unordered_map<std::uint64_t, std::uint64_t> clean_to_;
+  packed_map clean_to_;
 };
 
 }  // namespace cairn::backup

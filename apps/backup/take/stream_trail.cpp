@@ -26,12 +26,8 @@ void stream_trail::follow(const proto::saved_run& r) {
   }
 }
 
-bool lacks_a_start(const stream_trails& trails,
-                   const std::unordered_map<std::uint64_t, log_range>& listed) {
-  return std::ranges::any_of(listed, [&trails](const auto& row) {
-    const stream_trail& has = trails.at(row.first);
-    return !has.deleted && has.from > std::max(row.second.lowest.value(), has.trimmed_to);
-  });
+bool stream_trail::lacks_start(log_range listed) const {
+  return !deleted && from > std::max(listed.lowest.value(), trimmed_to);
 }
 
 }  // namespace cairn::backup

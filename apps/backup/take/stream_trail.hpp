@@ -5,7 +5,6 @@
 #include "proto/command.hpp"
 
 #include <optional>
-#include <unordered_map>
 
 namespace cairn::backup {
 
@@ -23,14 +22,10 @@ struct stream_trail {
   bool has_gaps = false;  ///< a node no longer tells that once the stream is deleted
 
   void follow(const proto::saved_run& r);
+  /// True if a list that is newer than the trail has the stream start before it. Copying more
+  /// cannot mend that. It happens when the runs came from another node than the list: one node may
+  /// have dropped the expired offsets 16 to 41, while another has them in one gap with 42 to 64.
+  [[nodiscard]] bool lacks_start(log_range listed) const;
 };
-using stream_trails = std::unordered_map<std::uint64_t, stream_trail>;
-
-/// True if a list that is newer than the trails has a stream start before its trail. Copying more
-/// cannot mend that. It happens when the runs came from another node than the list: one node may
-/// have dropped the expired offsets 16 to 41, while another has them in one gap with 42 to 64.
-/// @pre each listed stream has a trail.
-[[nodiscard]] bool lacks_a_start(const stream_trails& trails,
-                                 const std::unordered_map<std::uint64_t, log_range>& listed);
 
 }  // namespace cairn::backup

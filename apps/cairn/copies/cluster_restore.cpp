@@ -30,7 +30,7 @@ error with_context(const error& why, std::string_view context) {
 /// A backup has no borders, so this may name too many.
 backup::name_set with_previous_ids(const backup::restore_plan& plan) {
   std::set<std::uint64_t> with_ranges;
-  for (const auto& [id, r] : plan.consumers.ranges) {
+  for (const v1::RangeRow& r : plan.consumers.ranges()) {
     if (r.stream_id() <= plan.breaks.last_id_before() &&
         proto::may_show_previous_id(plan.breaks, r.position()))
       with_ranges.insert(r.subscription());

@@ -4,5 +4,5 @@ cairn_test(backup_tests PROGRAM tool_suite
   DEPS cairn::backup cairn::sim_env SANITIZE address LABELS unit TIMEOUT 180)
 cairn_test(backup_consumer_tests PROGRAM state_suite
   SRCS consumers_test.cpp copy_test.cpp doubts_test.cpp gaps_test.cpp history_test.cpp
-    journal_test.cpp kafka_test.cpp tombstones_test.cpp verdict_test.cpp
+    journal_test.cpp kafka_test.cpp long_lists_test.cpp tombstones_test.cpp verdict_test.cpp
   DEPS cairn::history_plan cairn::sim_env SANITIZE address LABELS unit)

@@ -208,12 +208,12 @@ TEST_CASE("backup of a subscription: its pages add up to the ranges at the last 
   }
   CHECK(starts == 2);
   const actors::range_table& ranges = table.find({"work"})->ranges();
-  CHECK(copy.ranges.size() == ranges.size());
-  CHECK(std::ranges::all_of(copy.ranges, [&](auto saved) {
-    const actors::range* const r = ranges.find(saved.first);
-    saved.second.clear_id();
+  CHECK(std::cmp_equal(std::ranges::distance(copy.ranges()), ranges.size()));
+  CHECK(std::ranges::all_of(copy.ranges(), [&](v1::RangeRow saved) {
+    const actors::range* const r = ranges.find(saved.id());
+    saved.clear_id();
     return r != nullptr && row_of(*r, 77, queue.state.tables().view).SerializeAsString() ==
-                               saved.second.SerializeAsString();
+                               saved.SerializeAsString();
   }));
 }
 
