@@ -87,7 +87,7 @@ struct node_config {
   std::uint32_t readers = 2;
   storage::log_config log;
   actors::retention_config retention;
-  actors::history_config history{.compress_after_ms = 86'400'000};
+  actors::history_config history{.compress_after_ms = 86'400'000, .settle_ms = 300'000};
   std::uint64_t undo_ms = k_undo_ms_default;
   std::uint32_t flags_given = 0;  ///< see member_flags
   std::uint64_t retention_check_ms = 30'000;

@@ -79,6 +79,7 @@ TEST_CASE("node config: the default that the help shows is the one that holds") 
     CHECK(untouched.log.segment_bytes == set.log.segment_bytes);
     CHECK(untouched.log.prefill_bytes == set.log.prefill_bytes);
     CHECK(untouched.log.open_segments_max == set.log.open_segments_max);
+    CHECK(untouched.history.settle_ms == set.history.settle_ms);
     CHECK(untouched.retention_check_ms == set.retention_check_ms);
     CHECK(untouched.max_record_bytes == set.max_record_bytes);
     CHECK(untouched.http_threads == set.http_threads);
