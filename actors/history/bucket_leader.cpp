@@ -106,6 +106,9 @@ void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
   if (job.kind != job_kind::adopt)
     compactor_.committed(job.row, job.commit_before, job.kind == job_kind::compact);
   if (!tenure_.found().missing.empty()) tenure_.look_again();
+  // The list of streams may be lost too, which no listing shows. A new writer stores it anew.
+  if (now.head.last_repair() == job.row.job() && !node_.ages.is_trusted())
+    catalogs_.emplace(node_, tenure_);
   const std::string positions =
       fmt::format("positions {} to {}", job.row.begin(), job.row.end() - 1);
   if (job.kind == job_kind::give_up)
@@ -162,8 +165,8 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
   if (now.has_proofs() && tenure_.is_taking_over() && !plan_takeover(now, node_.local_from()))
     return std::nullopt;
   // The look keeps the job's number above those in the bucket.
-  if (cataloguing_.is_due(now_ns()) && catalogs_.is_due(now.head) &&
-      tenure_.look(bucket_tenure::scope::catalogs) && catalogs_.is_due(now.head))
+  if (cataloguing_.is_due(now_ns()) && catalogs_->is_due(now.head) &&
+      tenure_.look(bucket_tenure::scope::catalogs) && catalogs_->is_due(now.head))
     return begin_job(now, job_kind::catalog);
   if (tenure_.has_taken_over()) return finish_takeover(now);
   if (maybe_command mended = mend_losses(now)) return mended;
@@ -375,7 +378,7 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
 
 status bucket_leader::build(const history_facts& now, own_job& job, history_effects& out) {
   if (job.kind == job_kind::catalog) {
-    job.bytes = catalogs_.build(now.head, *job.commit.emplace().mutable_catalog(), out.warnings);
+    job.bytes = catalogs_->build(now.head, *job.commit.emplace().mutable_catalog(), out.warnings);
     return {};
   }
   rewriter to(job.row.token(), job.row.begin());

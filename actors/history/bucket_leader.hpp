@@ -123,7 +123,7 @@ private:
   history_context& node_;
   const pack_confirmer& confirmer_;
   bucket_tenure tenure_{node_};
-  catalog_writer catalogs_{node_, tenure_};
+  std::optional<catalog_writer> catalogs_{std::in_place, node_, tenure_};  // never empty
   rewrite_watch rewrites_{node_, tenure_};
   trash_collector trash_{node_, tenure_, rewrites_};
   loss_watch losses_{node_};

@@ -1,4 +1,5 @@
 // A bucket that loses its last writes in a power cut.
+#include "actors/history/catalog.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing::bucket_test::settle_test {
@@ -46,7 +47,10 @@ struct unsynced : tiered {
     wait_moved();
     run(2 * k_settle_s);
     CHECK(status.trouble == "");
+    CHECK(actors::read_catalog(*target->bucket.open(), actors::name_of(head().streams_catalog()))
+              .ok());
     restart();
+    run(1);  // readers still see the packs of the checkpoint
     log->streams()->tables()->history->reader->objects()->cache().keep_only({});
     CHECK(text() == kept);
   }
