@@ -71,7 +71,7 @@ std::vector<pack_row> rewrite_watch::find_sources(const v1::PackRow& lost) {
   found->second.search_at_ns = node_.now_ns() + k_again_ns;
   for (const std::string& name : std::views::reverse(tenure_.found().catalogs)) {
     if (job_of(name) > lost.job() || !tenure_.found().own.contains(name)) continue;
-    const auto catalog = read_catalog(node_.bucket.objects(), name);
+    const auto catalog = read_catalog_without_streams(node_.bucket.objects(), name);
     if (!catalog) continue;
     std::vector<pack_row> sources = sources_in(*catalog, lost);
     const auto is_intact = [this](const pack_row& pack) { return node_.read_anew(*pack).ok(); };
