@@ -18,6 +18,8 @@ namespace {
 
 constexpr int k_rounds_max = 10;
 constexpr std::uint64_t k_parcel_bytes = 2 * proto::k_page_bytes;
+/// With one more page, the rows of a parcel still fit a vector of 6 MiB. Two are in memory.
+constexpr std::size_t k_parcel_rows = 3 * proto::k_page_rows;
 
 error other_history() {
   return {errc::invalid_argument,
@@ -429,7 +431,7 @@ private:
       next.end = page.end;
       next.cleaned_to = made_.cleaned_to;
       if (next.end < made_.position && pace_.bytes - begun_bytes < k_parcel_bytes &&
-          next.runs.size() < 8 * proto::k_page_rows)
+          next.runs.size() < k_parcel_rows)
         return {};
       if (auto written = await(); !written) return written;
       begun_bytes = pace_.bytes;
