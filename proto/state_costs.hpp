@@ -20,7 +20,7 @@ namespace cairn::proto {
 
 /// A whole Protobuf message on the heap. It looks at every field, so it is too slow for appends.
 [[nodiscard]] std::uint64_t message_bytes(const auto& message) {
-  return message.SpaceUsedLong() * 5 / 4;  // which leaves out what malloc adds to each part
+  return message.SpaceUsedLong() * 3 / 2 + 16;  // which leaves out what malloc adds to each part
 }
 
 /// One node of a std::map or std::set.
@@ -38,7 +38,7 @@ inline constexpr std::uint64_t k_stream = 152;
 inline constexpr std::uint64_t k_limits = 80;       ///< of a stream with settings or a trim
 inline constexpr std::uint64_t k_expiry = 48;       ///< likewise, if it expires
 inline constexpr std::uint64_t k_durable = 208;     ///< if it has a content type
-inline constexpr std::uint64_t k_compaction = 768;  ///< if it is compacted
+inline constexpr std::uint64_t k_compaction = 816;  ///< if it is compacted
 inline constexpr std::uint64_t k_mark = 17;         ///< while it is being restored
 inline constexpr std::uint64_t k_cursor = 96;
 inline constexpr std::uint64_t k_commit = 192;  ///< besides its cursor

@@ -472,7 +472,8 @@ bool applied_streams::reload(log_index entry,
   if (entry < state_->applied().entry.index) return false;
   state_.reset();
   memory.release_free_memory();
-  state_ = load();
+  // An exception would unlock a missing state.
+  state_ = [&load]() noexcept { return load(); }();
   CAIRN_CHECK(state_ && state_->applied().entry.index == entry, "another state was loaded");
   adopt_state(std::move(files));
   return true;

@@ -35,7 +35,7 @@ int main(int argc, char** argv) {
   // stderr, and files are reloaded when they change.
   static_cast<void>(std::signal(SIGHUP, SIG_IGN));
   bound_retained_memory();
-  apps::fit_thread_stacks();
+  apps::fit_to_data_limit();
   if (argc > 1 && std::string_view(argv[1]) == "recover")
     return apps::run_recover(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "accept-loss")

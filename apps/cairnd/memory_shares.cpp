@@ -162,9 +162,11 @@ void guard_memory(actors::applied_streams& streams) {
   streams.memory.follow_process(near_limit(), streams.memory_used());
 }
 
-void fit_thread_stacks() {
+void fit_to_data_limit() {
+  if (data_limit_bytes() == UINT64_MAX) return;
+  mallopt(M_ARENA_MAX, 1);  // so that one thread can load a state where another has freed one
   pthread_attr_t defaults;
-  if (data_limit_bytes() == UINT64_MAX || pthread_attr_init(&defaults) != 0) return;
+  if (pthread_attr_init(&defaults) != 0) return;
   if (pthread_attr_setstacksize(&defaults, k_mib_bytes) == 0) pthread_setattr_default_np(&defaults);
   pthread_attr_destroy(&defaults);
 }

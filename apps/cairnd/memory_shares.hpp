@@ -33,7 +33,8 @@ void fit_to_memory(node_config& config, const memory_limit& limit);
 /// Gives the guard that budget, and tells it whether the process is near its limit. Call it about
 /// once a second.
 void guard_memory(actors::applied_streams& streams);
-/// RLIMIT_DATA counts whole stacks, usually 8 MiB each. Call this before the first thread starts.
-void fit_thread_stacks();
+/// RLIMIT_DATA also counts memory that is only reserved: whole stacks, usually 8 MiB each, and what
+/// is free in each of malloc's arenas. Call this before the first thread starts.
+void fit_to_data_limit();
 
 }  // namespace cairn::apps

@@ -77,13 +77,13 @@ class FullState(Case):
 
     def restore(self, make_member, name):
         node = self.enterContext(make_member(self.dir / name, name)).start()
-        return node, cairn("--server", node.url(), "restore", self.dir / "backup", timeout_s=3 * PATIENCE_S)
+        return node, cairn("--server", node.url, "restore", self.dir / "backup", timeout_s=3 * PATIENCE_S)
 
     @long
     def test_the_backup_of_a_full_node_fits_an_equal_one_and_a_smaller_one_refuses_it(self):
         fill_with_streams(Streams(self.node, 120))
         count = self.node.metric('cairn_streams{log="default"}')
-        done = cairn("--server", self.node.url(), "backup", self.dir / "backup", timeout_s=3 * PATIENCE_S)
+        done = cairn("--server", self.node.url, "backup", self.dir / "backup", timeout_s=3 * PATIENCE_S)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.node.kill()
 
@@ -117,9 +117,10 @@ class FullState(Case):
         self.note(f"80,000 deletions: {self.node.peak_mib()} MiB")
         self.assertGreater(self.node.metric(USED), 200 * MIB)
         self.node.wait_said("needs their memory")
+        api = Streams(self.node)  # the first connection has been idle for too long
         api.append("last", 1)
         api.call("DELETE", path("last"), status=204)
-        self.assertEqual(cairn("--server", self.node.url(), "undo", "last").returncode, 0)
+        self.assertEqual(cairn("--server", self.node.url, "undo", "last").returncode, 0)
         self.assertEqual(api.values("last"), [1])
 
     @long
@@ -174,6 +175,8 @@ class UnequalMembers(Case):
         for i in range(740):
             add_streams(api, i, 240, 201)
         leave(late.wait_idle())
+        for _ in range(64):  # more than the sockets hold for a paused member
+            api.append("large", "x" * 1_000_000)
         api.append_many({"missed": [1], "erased": [1]})
         missed = cluster.wait_leader().ask(RAFT, 120)["last_index"]
         # An erasure removes the log that the member would need.

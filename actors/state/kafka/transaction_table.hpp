@@ -57,7 +57,7 @@ public:
         groups_(groups),
         journal_(journal),
         transactions_(tables, row_subkind::transaction, state_part::transactions, k_id_bytes),
-        parts_(tables, row_subkind::transaction_part, state_part::transactions),
+        parts_(tables, row_subkind::transaction_part, state_part::transactions, k_index_bytes),
         open_ranges_(tables, row_subkind::open_range),
         aborted_(tables, row_subkind::aborted_range) {}
 
@@ -110,7 +110,6 @@ public:
   void forget_range(const transaction_ranges::key& at);
 
   /// Aborts transactions after their timeout, and forgets idle ids.
-  void count_memory(state_bytes& to) const override { to[state_part::transactions] += open_bytes_; }
   void take_due(due_commands& to) override;
 
   void put_head(state_rows& to) const override;
@@ -120,6 +119,7 @@ public:
 private:
   /// A long id, with its entries in the indexes.
   static constexpr std::uint64_t k_id_bytes = 400;
+  static constexpr std::uint64_t k_index_bytes = 256;  ///< of a part
 
   template <class Value>
   struct format {

@@ -105,7 +105,7 @@ public:
   }
 
   void count_memory(state_bytes& to) const override {
-    to[state_part::streams] += later_slices_ * (sizeof(v1::CompactionRow::Slice) + 32);
+    to[state_part::streams] += later_slices_ * (sizeof(v1::CompactionRow::Slice) + 48);
   }
   void put_head(state_rows& to) const override;
   bool restore(row_type type, std::uint64_t number, std::string_view body) override;

@@ -40,7 +40,7 @@ public:
   [[nodiscard]] std::vector<std::shared_ptr<const retention_task>> find_tasks(unix_ms log_ms);
 
   void count_memory(state_bytes& to) const override {
-    to[state_part::streams] += slices_ * (sizeof(v1::RetentionCount::Slice) + 32);
+    to[state_part::streams] += slices_ * (sizeof(v1::RetentionCount::Slice) + 48);
   }
   status finish_restore() override;
 

@@ -2,6 +2,7 @@
 #include "proto/access.hpp"
 #include "proto/cairn/v1/quota.pb.h"
 #include "proto/copy_memory.hpp"
+#include "proto/record_codec.hpp"
 #include "tests/unit/streams/subscribed_state.hpp"
 #include "tests/unit/streams/undoing_state.hpp"
 
@@ -23,7 +24,12 @@ constexpr bool k_malloc_counts = true;
 
 constexpr std::uint64_t k_rows = 1000;
 constexpr subject_id k_owner = 7;
-constexpr std::string_view k_record = "\x0a\x03\x0a\x01r";
+const std::string k_record = [] {
+  proto::batch_encoder batch;
+  const byte_span text = as_byte_span(std::string_view("r"));
+  batch.append({text, text, {}, proto::value_kind::bytes, {}});  // with a key, for compaction
+  return std::string(batch.finish().payload.text());
+}();
 
 std::string name_of(std::uint64_t i) {
   return fmt::format("some/prefix/of/names/{}", i);
@@ -407,7 +413,6 @@ TEST_CASE("state memory: the estimate follows the heap for each type of row" *
       const auto after = s.heap_and_estimate();
       const double heap = (after.first - before.first) / k_rows;
       const double estimate = (after.second - before.second) / k_rows;
-      MESSAGE(what, " ", heap, " ", estimate);
       CHECK(estimate >= 0.9 * heap);
       CHECK(estimate <= 2 * heap);
       for (const auto& [type, count] : s.row_counts()) {
