@@ -7,7 +7,7 @@ namespace cairn {
 namespace {
 
 /// A search reads half a block, and each block costs about 100 bytes.
-constexpr std::size_t k_packed_block_bytes = 640;
+constexpr std::size_t k_packed_block_bytes = 320;
 
 struct packed_place {
   std::size_t begin = 0;

@@ -18,7 +18,7 @@ namespace {
 
 constexpr int k_rounds_max = 10;
 constexpr std::uint64_t k_parcel_bytes = 2 * proto::k_page_bytes;
-/// With one more page, the rows of a parcel still fit a vector of 6 MiB. Two are in memory.
+/// With one more page, the rows of a parcel still fit a vector of 6 MiB. A backup holds two.
 constexpr std::size_t k_parcel_rows = 3 * proto::k_page_rows;
 
 error other_history() {
