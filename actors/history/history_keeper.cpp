@@ -17,8 +17,10 @@ std::uint64_t earlier(std::uint64_t time_ms, std::uint64_t by_ms) {
 }  // namespace
 
 history_keeper_config keeper_config(const log_store_config& log, std::string cluster_id) {
-  const pack_limits pack{std::min(log.log.segment_bytes, applied_streams::k_checkpoint_bytes_max),
-                         log.retention.segment_ms};
+  // A pack is built in memory, so it shrinks with the budget for run tables on a small node.
+  const std::uint64_t bytes_max = std::clamp<std::uint64_t>(
+      log.history.table_memory_bytes, 16 * k_mib_bytes, applied_streams::k_checkpoint_bytes_max);
+  const pack_limits pack{std::min(log.log.segment_bytes, bytes_max), log.retention.segment_ms};
   return {log.history, pack, log.directory, std::move(cluster_id), log.log.segment_bytes};
 }
 

@@ -26,8 +26,11 @@ void block_writer::add_block(std::string_view content) {
 }
 
 void block_writer::add_bytes(std::string_view bytes) {
-  if (buffer_.size() > k_bulk_step_bytes && buffer_.capacity() < large_bytes_)
-    buffer_.reserve(large_bytes_);
+  if (buffer_.size() > k_bulk_step_bytes && buffer_.capacity() < large_bytes_) {
+    // The packs of a node with little memory fit into a quarter, and its limit may count the rest.
+    const std::size_t quarter = large_bytes_ / 4;
+    buffer_.reserve(buffer_.size() + bytes.size() <= quarter ? quarter : large_bytes_);
+  }
   do {
     const std::string_view piece = bytes.substr(0, step_bytes_);
     bytes.remove_prefix(piece.size());
