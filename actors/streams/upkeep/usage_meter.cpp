@@ -9,6 +9,8 @@ namespace {
 
 constexpr std::uint64_t k_after_damage_ns = 5'000'000'000;
 constexpr std::size_t k_fronts_max = 4096;
+/// They take 7 MiB. Each batch may scan all tables.
+constexpr std::size_t k_batch_streams_max = 120'000;
 
 stream_usage usage_before(const storage::run& r, live_range range) {
   return {r.end_bytes() - bytes_in(r, range), range.first};
@@ -109,8 +111,9 @@ void usage_meter::step() {
 }
 
 bool usage_meter::advance(pass& now) {
-  if (now.next_id <= now.begun.last_id) {
+  if (!now.has_chosen) {
     choose_some(now);
+    now.has_chosen = now.next_id > now.begun.last_id || now.streams.size() >= k_batch_streams_max;
   } else if (!now.known.empty()) {
     const auto [i, last_position] = now.known.back();
     now.known.pop_back();
@@ -126,7 +129,9 @@ bool usage_meter::advance(pass& now) {
     store_some(now);
     if (!now.streams.empty()) return true;
     now.streams.shrink_to_fit();
-    return false;
+    now.has_chosen = false;
+    now.from = now.position = now.end = 0;
+    return now.next_id <= now.begun.last_id;
   }
   return true;
 }
@@ -316,7 +321,7 @@ void usage_meter::store_some(pass& now) {
         fronts_.erase(known);
       now.streams.pop_back();
     }
-    if (!now.streams.empty()) return;
+    if (!now.streams.empty() || now.next_id <= now.begun.last_id) return;
     usage.set_measured();
     std::erase_if(fronts_, [&](const auto& one) { return state.find(one.first) == nullptr; });
   });

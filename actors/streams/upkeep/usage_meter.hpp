@@ -4,7 +4,8 @@
 // A *pass* notes the ends of the streams that may lack records, scans their runs up to those ends,
 // and stores the differences. So appends during a pass do not disturb it. It scans the newest
 // table first, and an older one only if a run leads there. A long stream without gaps is scanned
-// only once: from then on, its *front*, the first live run, tells what is absent.
+// only once: from then on, its *front*, the first live run, tells what is absent. With a bucket,
+// every stream may lack records, so a pass takes them in batches.
 #pragma once
 
 #include "actors/state/streams/usage_table.hpp"
@@ -62,6 +63,7 @@ private:
     facts begun{};
     bool is_full = true;  // false: only of the streams with a retention
     std::uint64_t next_id = 0;
+    bool has_chosen = false;                         // the streams of this batch
     std::vector<candidate> streams{};                // by id
     std::map<std::uint64_t, sampling> tombstones{};  // likewise
     // Those with a front that is still to be followed: their place there, and their last position.
