@@ -4,32 +4,24 @@ import contextlib
 import json
 import shutil
 
-from harness.case import Case, long, main, wait_until
+from harness.case import Case, long, main
 from harness.cluster import Member
 from harness.node import cairn
+from harness.small import MIB, PATIENCE_S, SmallMember
 from harness.streams import Streams, path
 from harness.uploads import DirectoryTarget
 
-MIB = 1024 * 1024
-PATIENCE_S = 600
 
+class BucketMember(SmallMember):
+    data_mib = 0  # the peak of what the limit counts. The resident size would include mapped files
 
-class SmallMember(Member):
-    peak_mib = 0  # of what the limit counts. The resident size would include mapped files
-
-    def command(self):
-        return ["prlimit", f"--data={512 * MIB}", *super().command()]
-
-    def wait_for(self, condition):
+    def watch(self, condition):
         def has_ended():
-            if not self.alive():
-                return True
-            with contextlib.suppress(KeyError):  # it is ending
-                self.peak_mib = max(self.peak_mib, int(self.status_field("VmData").split()[0]) // 1024)
+            with contextlib.suppress(KeyError, OSError):  # it is ending
+                self.data_mib = max(self.data_mib, int(self.status_field("VmData").split()[0]) // 1024)
             return condition()
 
-        wait_until(has_ended, PATIENCE_S, self.output)
-        assert self.alive(), f"the node has ended:\n{self.output()}"
+        self.wait_for(has_ended, "its background work")
 
     def history(self):
         return (self.ask("/v1/log") or {}).get("history") or {}
@@ -39,7 +31,7 @@ class LongLists(Case):
     def setUp(self):
         super().setUp()
         self.bucket, self.backups = DirectoryTarget(self.dir / "bucket"), self.dir / "backups"
-        self.node = self.enterContext(SmallMember(self.dir / "n1", "n1")).start()
+        self.node = self.enterContext(BucketMember(self.dir / "n1", "n1")).start()
 
     def fill(self, name_bytes, thousands):
         """Creates streams with one record each, until one is refused. Returns their number."""
@@ -61,11 +53,11 @@ class LongLists(Case):
         self.node.start(PATIENCE_S)
 
     def wait_backup(self, number):
-        self.node.wait_for(lambda: f"wrote backup {number} " in self.node.output())
+        self.node.watch(lambda: f"wrote backup {number} " in self.node.output())
 
     def wait_packed(self, stream):
         position = Streams(self.node, 120).append(stream, "last")["position"]
-        self.node.wait_for(lambda: self.node.history().get("next_position", 0) > position)
+        self.node.watch(lambda: self.node.history().get("next_position", 0) > position)
 
     def catalog_with_list(self):
         return max(self.bucket.catalogs(), key=lambda name: (self.bucket.folder / name).stat().st_size)
@@ -99,11 +91,11 @@ class LongLists(Case):
         foreign = f"catalog-{10**6:010}-4{0:015x}"
         shutil.copy(self.bucket.folder / self.catalog_with_list(), self.dir / foreign)
         (self.dir / foreign).rename(self.bucket.folder / foreign)
-        self.node.wait_for(lambda: foreign in (self.node.history().get("trouble") or ""))
+        self.node.watch(lambda: foreign in (self.node.history().get("trouble") or ""))
         done = cairn("-s", self.node.url, "history", "takeover", "--yes", text=True, timeout_s=PATIENCE_S)
         self.assertEqual(done.returncode, 0, done)
         self.wait_packed(f"{0:0{name_bytes}}")
-        self.note(f"{count} streams with names of {name_bytes} bytes: {self.node.peak_mib} MiB")
+        self.note(f"{count} streams with names of {name_bytes} bytes: {self.node.data_mib} MiB")
         self.assertNotIn("lacks the list", self.node.output())
         self.assertEqual(self.node.metric("cairn_backup_failures_total"), 0)
 

@@ -113,7 +113,8 @@ void usage_meter::step() {
 bool usage_meter::advance(pass& now) {
   if (!now.has_chosen) {
     choose_some(now);
-    now.has_chosen = now.next_id > now.begun.last_id || now.streams.size() >= k_batch_streams_max;
+    now.has_chosen =
+        now.next_id > now.begun.last_id || now.streams.size() >= search_budget(k_batch_streams_max);
   } else if (!now.known.empty()) {
     const auto [i, last_position] = now.known.back();
     now.known.pop_back();

@@ -1,4 +1,5 @@
 // The sums of quotas, and what the usage_meter finds.
+#include "actors/streams/live/search_budget.hpp"
 #include "proto/cairn/v1/quota.pb.h"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
@@ -88,6 +89,19 @@ TEST_CASE("quotas: streams that change while a new quota adds them up count once
   REQUIRE(found.parts.size() == 4);
   CHECK(found.parts[0].name == "s/10511");
   CHECK(found.parts[3].name == "s/10001");
+}
+
+TEST_CASE("usage: a pass in small batches finds the same figures") {
+  for (const std::uint64_t batch : {UINT64_MAX, std::uint64_t{7}}) {
+    const actors::budget_override lowered([batch] { return batch; });
+    measured_streams s;
+    s.limit("s/");
+    s.create(100);
+    for (int i = 0; i < 100; i += 2)
+      s.write({.stream = fmt::format("s/{}", 10'000 + i), .what = proto::op::trim{1}});
+    s.work(60);
+    CHECK(s.counted() == 500U);
+  }
 }
 
 TEST_CASE("usage: a deletion needs no pass, and a trim does") {
