@@ -119,6 +119,11 @@ void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
         "the other cluster's",
         positions, job.plan.is_unproven ? "--accept-gaps" : "that needs cluster version 19"));
   }
+  if (job.kind != job_kind::adopt && now.head.last_repair() == job.row.job())
+    out.warnings.push_back(fmt::format(
+        "the bucket had lost the pack with {}, so this node has uploaded it again. Check that the "
+        "store syncs its writes",
+        positions));
   out.events.push_back(fmt::format("{} {}: {} bytes in the bucket",
                                    job.kind == job_kind::upload ? "uploaded" : "rewrote", positions,
                                    job.bytes.size()));
@@ -141,7 +146,7 @@ std::string bucket_leader::bucket_trouble() const {
   const std::vector<pack_row>& missing = tenure_.found().missing;
   // Nobody should give up records that another cluster, or this node, still has.
   if (tenure_.is_contested() || (!tenure_.is_current() && !text.empty()) ||
-      (!missing.empty() && missing.front()->begin() >= node_.local_from()))
+      (!missing.empty() && missing.back()->begin() >= node_.local_from()))
     return text;
   for (const std::string& more : {tenure_.found().wrong_size, losses_.trouble()})
     text += (text.empty() || more.empty() ? "" : "; ") + more;

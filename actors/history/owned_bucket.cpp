@@ -28,7 +28,9 @@ status owned_bucket::open() {
 result<std::string> owned_bucket::read_owner() {
   const auto owner = objects().get(k_owner_name);
   if (!owner && owner.code() != errc::not_found) return owner.error();
-  return std::string(owner ? owner->text() : "");
+  // A power cut may keep the size of an object, and leave zeros in it.
+  const bool has_text = owner && owner->text().find_first_not_of('\0') != std::string_view::npos;
+  return std::string(has_text ? owner->text() : "");
 }
 
 status owned_bucket::write_owner() {

@@ -51,6 +51,21 @@ bool may_matter_to_standby(const v1::TrashRow& row) {
   return !row.deleted() && (row.token() == 0 || !is_catalog(row.name()));
 }
 
+/// Erasure waits for the catalogs, which may stay for twice this time.
+std::uint64_t catalog_wait_ms(std::uint64_t settle_ms, const cluster_settings& settings) {
+  return settings.erase_within_ms == 0 ? settle_ms
+                                       : std::min(settle_ms, settings.erase_within_ms / 12);
+}
+
+/// Only a catalog tells from which packs a lost rewrite was made. The power cut may have taken the
+/// latest catalogs too, so those from the `wait_ms` before a rewrite stay until it has lasted.
+bool precedes_rewrite(const v1::TrashRow& row, const std::set<unix_ms>& rewrites_ms,
+                      std::uint64_t wait_ms) {
+  if (row.deleted() || row.token() == 0 || !is_catalog(row.name())) return false;
+  const auto next = rewrites_ms.lower_bound(row.since_ms());
+  return next != rewrites_ms.end() && std::cmp_less(*next - row.since_ms(), wait_ms);
+}
+
 /// `must_stay` gets the job of each object that is otherwise due.
 std::vector<due_object> find_due_trash(const stream_state& state, const bucket_difference& found,
                                        const cluster_settings& settings, unix_ms wall_ms,
@@ -130,10 +145,18 @@ std::vector<due_object> trash_collector::find_due(const cluster_settings& settin
   const unix_ms wall_ms = std::max<unix_ms>(node_.env.now_ms(), 0);
   std::vector<due_object> due = node_.with_state([&](const stream_state& state) {
     watch_trash(state);
+    const auto is_source = [this](const v1::TrashRow& row) {
+      return !row.deleted() && row.rewritten_by() != 0 && !rewrites_.has_lasted(row.rewritten_by());
+    };
+    std::set<unix_ms> rewrites_ms{wall_ms};  // also one that may begin now
+    for (const auto& [job, row] : state.history().trash()) {
+      if (is_source(row)) rewrites_ms.insert(row.since_ms());
+    }
+    const std::uint64_t wait_ms = catalog_wait_ms(node_.config.settle_ms, settings);
     return find_due_trash(state, tenure_.found(), settings, wall_ms, [&](std::uint64_t job) {
       const v1::TrashRow& row = state.history().trash().at(job);
-      return waits_for_standby(job) || (!row.deleted() && row.rewritten_by() != 0 &&
-                                        !rewrites_.has_lasted(row.rewritten_by()));
+      return waits_for_standby(job) || is_source(row) ||
+             precedes_rewrite(row, rewrites_ms, wait_ms);
     });
   });
   node_.streams->rounds.await_standbys(newest_);

@@ -414,8 +414,8 @@ std::vector<node_option> history_options() {
        cluster_flag(
            "history_after_ms", [](node_config & c) -> auto& { return c.history.upload_after_ms; })},
       {"bucket-settle-ms", "TIME", "5m",
-       "a bucket may lose a write for this long, so keep what the write replaces, and then check "
-       "it again; at most 1d, 0: the bucket syncs every write",
+       "keep local copies and older backups this long after an upload, in case the bucket loses "
+       "it; at most 1d, 0: trust the bucket",
        parsed(
            time_between(0, 86'400'000),
            [](node_config & c) -> auto& { return c.history.settle_ms; })},

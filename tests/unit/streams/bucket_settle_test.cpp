@@ -111,6 +111,36 @@ TEST_CASE("settling: a merged pack that a power cut has hit is made again from t
   }
 }
 
+TEST_CASE("settling: it is made again although the cut has also hit the catalogs before it") {
+  unsynced s;
+  std::vector<std::vector<std::string>> names_by_second;
+  const auto step = [&] {
+    s.fill(1, 1);
+    s.run(1);
+    names_by_second.push_back(s.target->bucket.names());
+  };
+  for (std::uint64_t packs = 0; s.counts().packs >= packs; step()) {  // until the first merge
+    REQUIRE(names_by_second.size() < 10 * k_settle_s);
+    packs = s.counts().packs;
+  }
+  for (int i = 0; i < k_settle_s / 4; ++i)
+    step();
+  s.synced = names_by_second.end()[-k_settle_s * 3 / 4];
+  CHECK(s.cut_power(fate::wrong_bytes) > 1);
+  s.check_whole();
+}
+
+TEST_CASE("settling: an owner that a power cut has filled with zeros is written again") {
+  unsynced s;
+  s.fill(70, 1);
+  s.run(5);
+  const std::string zeros(s.target->bucket.find("owner")->size(), '\0');
+  REQUIRE(s.target->bucket.open()->put("owner", zeros).ok());
+  s.fill(70, 1);
+  s.check_whole();
+  CHECK(*s.target->bucket.find("owner") != zeros);
+}
+
 TEST_CASE("settling: erasure keeps a deadline that is shorter than the wait") {
   constexpr int k_erase_s = 18;
   unsynced s(std::uint64_t{k_erase_s} * 1000);
