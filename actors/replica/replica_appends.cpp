@@ -52,7 +52,7 @@ void replica::wait(waiting_item item) {
   item.needs_reserve = false;
   item.needs_time = c.traits().needs_time;
   item.is_patch = c.is<op::patch_settings>();
-  item.may_remove = c.may_remove();
+  item.may_remove = !c.stream.empty() && c.may_remove();
   if (item.needs_time && clock_.is_missing())
     return refuse(item, errc::unavailable, std::string(log_clock::k_not_set));
   if (c.is<op::renew>()) streams_->note_read(c.stream, settled_time());  // it may not be written

@@ -19,19 +19,23 @@ std::uint64_t bytes_above(std::uint64_t bytes, std::uint64_t most) {
   return bytes - std::min(bytes, most);
 }
 
-state_part largest_lasting(state_bytes used) {
-  used[state_part::removals] = 0;
+state_part largest_of(state_bytes used, state_part except = state_part::removals) {
+  used[state_part::journal] = used[state_part::removals] = used[except] = 0;
   return static_cast<state_part>(std::ranges::max_element(used.parts) - used.parts.begin());
 }
 
+std::string_view name_of_part(state_part part) {
+  return k_state_part_names.at(std::to_underlying(part));
+}
+
 std::string_view advice_for(state_part part) {
-  if (part == state_part::keys) return "They expire after 10 minutes. Wait, use a producer";
+  if (part == state_part::keys) return "Keys expire after 10 minutes. Wait, use a producer";
   if (part == state_part::producers)
     return "Idle producers need less memory after 10 minutes. Wait, use fewer producers";
-  if (part == state_part::rows) return "Finish or skip their records";
-  if (part == state_part::transactions) return "End the open ones";
+  if (part == state_part::rows) return "Finish or skip the subscriptions' records";
+  if (part == state_part::transactions) return "End the open transactions";
   if (part == state_part::removals) return "Try again when the oldest have become final";
-  return "Delete those that are not needed";
+  return "Delete what is not needed";
 }
 
 }  // namespace
@@ -54,8 +58,12 @@ void memory_guard::follow_process(std::uint64_t process_bytes, const state_bytes
   }
 }
 
+std::uint64_t memory_guard::shared_budget_bytes() const {
+  return std::min(own_bytes_.load(), members_bytes_.load());
+}
+
 std::uint64_t memory_guard::budget_bytes() const {
-  return std::min({own_bytes_.load(), members_bytes_.load(), ceiling_bytes_.load()});
+  return std::min(shared_budget_bytes(), ceiling_bytes_.load());
 }
 
 std::uint64_t memory_guard::budget_to_tell(const state_bytes& used) const {
@@ -72,15 +80,20 @@ std::uint64_t memory_guard::read_ahead(const state_tables& state, std::uint64_t 
   return std::min(most, std::max(room / 4 / readers / (2 * cost::k_range), k_least));
 }
 
-// It ignores the ceiling: a burst of requests must not make removals final.
-std::uint64_t memory_guard::removals_room(const state_bytes& used) const {
-  const std::uint64_t budget = std::min(own_bytes_.load(), members_bytes_.load());
-  return std::max(bytes_above(budget / 4 * 3, used.lasting()), budget / k_budget_per_removals);
+// An undo adds to the state, and must not push out the removals that it will need next. So it finds
+// a quarter of the budget free, which stays open while more undos are likely. The ceiling does not
+// count: a burst of requests must not make removals final.
+std::uint64_t memory_guard::removals_room(const state_tables& state,
+                                          const state_bytes& used) const {
+  const std::uint64_t budget = shared_budget_bytes();
+  std::uint64_t all_max = state.kept.has_undone() ? budget : budget / 4 * 3;
+  if (!state.kept.holds().empty()) all_max = budget + proto::state_reserve_bytes(budget);
+  return std::max(bytes_above(all_max, used.lasting()), budget / k_budget_per_removals);
 }
 
 std::optional<std::uint64_t> memory_guard::removals_max(const state_tables& state) const {
   const state_bytes used = state.all.memory();
-  const std::uint64_t room = removals_room(used);
+  const std::uint64_t room = removals_room(state, used);
   const std::uint64_t bytes = used[state_part::removals];
   const std::uint64_t weight = state.kept.weight();
   if (bytes <= room || weight == 0 || state.rules() < proto::k_cluster_version_memory)
@@ -112,54 +125,83 @@ std::optional<append_outcome> memory_guard::admit(const state_tables& state,
                                                   std::span<const proto::command> write) {
   const state_bytes more = growth_by(state, write);
   asked_ = {more.lasting(), more[state_part::removals]};
-  // Its own size does not count, so that any removal gets through in the end.
-  if (asked_.removal_bytes > 0 && used_[state_part::removals] + unapplied_.removal_bytes >
-                                      removals_room(used_) + budget_bytes() / k_budget_per_removals)
-    return refusal(state_part::removals);
-  if (fits(state, write[0], more)) return std::nullopt;
-  return refusal(largest_lasting(used_));
+  if (asked_.removal_bytes > 0) {
+    if (auto refused = refuse_removal(state, write[0])) return refused;
+  }
+  return refuse_growth(state, write[0], more);
 }
 
-bool memory_guard::fits(const state_tables& state, const proto::command& first,
-                        const state_bytes& more) {
+std::optional<append_outcome> memory_guard::refuse_removal(const state_tables& state,
+                                                           const proto::command& c) const {
+  const std::uint64_t budget = shared_budget_bytes();
+  const std::uint64_t least = budget / k_budget_per_removals;
+  // Its own size does not count, so that any removal gets through in the end.
+  const std::uint64_t bytes = used_[state_part::removals] + unapplied_.removal_bytes;
+  // A merge of many streams holds only the removal of one at a time, and adds another for each.
+  if (c.is<proto::op::merge>() && !state.kept.has_merges() && bytes > least &&
+      used_.lasting() + bytes > budget - 2 * least)
+    return refusal(largest_of(used_), "merges, which would make other removals final");
+  if (bytes <= removals_room(state, used_) + least) return std::nullopt;
+  return refusal(state_part::removals,
+                 state.rules() >= proto::k_cluster_version_memory
+                     ? "further removals"
+                     : "further removals until undo_ms has passed, or the upgrade is finished");
+}
+
+std::optional<append_outcome> memory_guard::refuse_growth(const state_tables& state,
+                                                          const proto::command& first,
+                                                          const state_bytes& more) {
   using kind = write_purpose::kind;
   const std::uint64_t budget = budget_bytes();
   const std::uint64_t reserve = proto::state_reserve_bytes(budget);
-  const std::uint64_t excess =
-      bytes_above(used_.lasting() + unapplied_.lasting_bytes + asked_.lasting_bytes, budget);
-  if (excess == 0 || used_.lasting() + unapplied_.lasting_bytes <= budget + reserve / 4)
-    stopped_.clear();
-  if (excess == 0 || (asked_.lasting_bytes == 0 && stopped_.empty())) return true;
+  const std::uint64_t before = used_.lasting() + unapplied_.lasting_bytes;
+  const std::uint64_t excess = bytes_above(before + asked_.lasting_bytes, budget);
+  if (before <= budget + reserve / 2) stopped_.clear();
+  if (excess == 0 || (asked_.lasting_bytes == 0 && stopped_.empty())) return std::nullopt;
 
-  // Work that has begun can end, even if all else has used up the reserve. If its results keep
-  // growing the state, it is the next jobs that wait: a refused result would cost an attempt.
-  const auto [what, subscription] = purpose_of(state, first);
-  if (what == kind::begins_jobs && stopped_.contains(subscription)) return false;
-  if (asked_.lasting_bytes == 0) return true;
-  if (what == kind::ends_jobs && excess > reserve / 2) stopped_.insert(subscription);
-  if (what == kind::ends_jobs || what == kind::ends_copy) return excess <= 2 * reserve;
-  // With its marks, the copy of a full state is larger than the budget.
-  if (what == kind::begins_copy) return excess <= reserve;
+  // Work that has begun can end, even if all else has used up the reserve: a refused result would
+  // cost an attempt. It is the next jobs that wait, except those whose end frees memory.
+  const auto [what, subscription, freed_bytes] = purpose_of(state, first);
+  if (const auto stop = stopped_.find(subscription);
+      stop != stopped_.end() &&
+      (what == kind::reads_ahead || (what == kind::begins_jobs && stop->second)))
+    return refusal(largest_of(used_), "further jobs of this subscription, whose results add to it");
+  if (asked_.lasting_bytes == 0) return std::nullopt;
+  if (what == kind::ends_jobs && excess > reserve / 2)
+    stopped_[subscription] |= asked_.lasting_bytes > freed_bytes;
 
-  const state_bytes held = memory_of_sender(state, used_, first);
-  for (const auto [added, own] : std::views::zip(more.parts, held.parts)) {
-    if (added > 0 && own > budget / k_budget_per_small_holder) return false;
+  std::uint64_t excess_max = reserve;  // with its marks, the copy of a full state needs that
+  if (what == kind::ends_jobs || what == kind::ends_copy) {
+    excess_max = 2 * reserve;
+  } else if (what != kind::begins_copy) {
+    // Receipts get only half of the reserve. They are small and frequent, so they would take each
+    // byte that becomes free, and no subscription could pull.
+    if (more[state_part::keys] + more[state_part::producers] > 0) excess_max = reserve / 2;
+    const state_bytes held = memory_of_sender(state, used_, first);
+    for (const auto [added, own] : std::views::zip(more.parts, held.parts)) {
+      if (added > 0 && own > budget / k_budget_per_small_holder) excess_max = 0;
+    }
   }
-  // Receipts get only half of the reserve. They are small and frequent, so they would take each
-  // byte that becomes free, and no subscription could pull.
-  const bool adds_receipts = more[state_part::keys] + more[state_part::producers] > 0;
-  return excess <= reserve / (adds_receipts ? 2 : 1);
+  if (excess <= excess_max) return std::nullopt;
+  return refusal(largest_of(used_), fmt::format("new {}", name_of_part(largest_of(more))));
 }
 
-append_outcome memory_guard::refusal(state_part largest) const {
+append_outcome memory_guard::refusal(state_part cause, std::string_view refused) const {
   const std::uint64_t budget = budget_bytes();
-  return {.code = errc::overloaded,
-          .detail = fmt::format(
-              "{} {}: {} take {} of the {} MiB that it has for the cluster's "
-              "state. {}, or give all nodes more memory",
-              budget == members_bytes_ && budget != own_bytes_ ? "a follower's" : "the leader's",
-              k_refusal, k_state_part_names.at(std::to_underlying(largest)),
-              used_[largest] / k_mib_bytes, budget / k_mib_bytes, advice_for(largest))};
+  std::string parts = fmt::format("{} take {}", name_of_part(cause), used_[cause] / k_mib_bytes);
+  std::string_view advice = advice_for(cause);
+  if (const state_part next = largest_of(used_, cause); used_[next] > budget / 10) {
+    parts += fmt::format(" and {} {}", name_of_part(next), used_[next] / k_mib_bytes);
+    // Nobody should delete streams if waiting is enough.
+    if (next == state_part::keys && cause != state_part::removals) advice = advice_for(next);
+  }
+  const bool is_own = budget != members_bytes_ || budget == own_bytes_;
+  return {
+      .code = errc::overloaded,
+      .detail = fmt::format("{} {}: {} of the {} MiB that it has for the cluster's state, so the "
+                            "cluster refuses {}. {}, or give all nodes more memory",
+                            is_own ? "the leader's" : "a follower's", k_refusal, parts,
+                            budget / k_mib_bytes, refused, advice)};
 }
 
 void memory_guard::count_admitted() {

@@ -9,7 +9,7 @@
 
 #include <atomic>
 #include <deque>
-#include <set>
+#include <map>
 
 namespace cairn::actors {
 
@@ -27,14 +27,16 @@ public:
   /// What the process may use, and a function that returns its free memory to the system.
   void set_process(std::uint64_t bytes_max, void (*release)());
   [[nodiscard]] std::uint64_t process_bytes_max() const { return process_bytes_max_; }
-  /// The lowest budget of the other members; 0: none counts.
+  /// The lowest budget of the other members, as the round_ledger has heard it; 0: none counts.
   void set_members_budget(std::uint64_t bytes) { members_bytes_ = bytes == 0 ? k_endless : bytes; }
   /// The last resort, for what the estimate misses. One thread calls it about once a second, with
   /// the `process_bytes` if those are near the limit, and else with 0. Whenever they reach a new
   /// peak, the state's present size becomes its budget.
   void follow_process(std::uint64_t process_bytes, const state_bytes& used);
 
-  /// The lowest of all three.
+  /// The lower of this node's budget and the other members'.
+  [[nodiscard]] std::uint64_t shared_budget_bytes() const;
+  /// What counts while this node leads: that, or less after follow_process().
   [[nodiscard]] std::uint64_t budget_bytes() const;
   /// For the other members: this node's own budget, or 0 while the state is far below it.
   [[nodiscard]] std::uint64_t budget_to_tell(const state_bytes& used) const;
@@ -73,10 +75,14 @@ private:
     std::uint64_t removal_bytes = 0;
   };
 
-  [[nodiscard]] std::uint64_t removals_room(const state_bytes& used) const;
-  [[nodiscard]] bool fits(const state_tables& state, const proto::command& first,
-                          const state_bytes& more);
-  [[nodiscard]] append_outcome refusal(state_part largest) const;
+  [[nodiscard]] std::uint64_t removals_room(const state_tables& state,
+                                            const state_bytes& used) const;
+  [[nodiscard]] std::optional<append_outcome> refuse_removal(const state_tables& state,
+                                                             const proto::command& c) const;
+  [[nodiscard]] std::optional<append_outcome> refuse_growth(const state_tables& state,
+                                                            const proto::command& first,
+                                                            const state_bytes& more);
+  [[nodiscard]] append_outcome refusal(state_part cause, std::string_view refused) const;
 
   std::atomic<std::uint64_t> own_bytes_ = k_endless;
   std::atomic<std::uint64_t> members_bytes_ = k_endless;
@@ -91,7 +97,9 @@ private:
   growth admitted_;                                    // since follow_log()
   std::deque<std::pair<log_index, growth>> proposed_;  // by their last entry
   growth unapplied_;                                   // admitted and proposed
-  std::set<std::uint64_t> stopped_;  // subscriptions whose results have gone far into the reserve
+  // The subscriptions whose results have gone far into the reserve. True: their jobs take more
+  // memory than they free.
+  std::map<std::uint64_t, bool> stopped_;
 };
 
 }  // namespace cairn::actors

@@ -53,6 +53,22 @@ std::uint64_t data_limit_bytes() {
                                                                                 : limit.rlim_cur;
 }
 
+/// What the process uses, if that is over nine tenths of the limit; else 0. Free parts of the heap
+/// do not count, and finding them is slow.
+std::uint64_t bytes_if_near(const memory_limit& limit) {
+  const std::uint64_t near_bytes = limit.bytes - limit.bytes / 10;
+  const bool is_data = limit.source == k_data_limit;
+  std::uint64_t bytes = is_data ? process_data_bytes() : process_anonymous_bytes();
+  if (bytes <= near_bytes) return 0;
+  if (is_data) {
+    bytes -= std::min<std::uint64_t>(bytes, mallinfo2().fordblks);  // no trim would lower it
+  } else {
+    malloc_trim(0);
+    bytes = process_anonymous_bytes();
+  }
+  return bytes > near_bytes ? bytes : 0;
+}
+
 void log_budgets(const node_config& config, const memory_limit& limit) {
   const net::gateway_limits& ports = config.http_limits;
   log_info(log_component::node)
@@ -68,7 +84,8 @@ void log_budgets(const node_config& config, const memory_limit& limit) {
   if (limit.bytes >= k_memory_bytes_min) return;
   log_warning(log_component::node)
       .say(
-          "{} allows only {} MiB of memory, so large requests may crash the node. Give it at least "
+          "{} allows only {} MiB of memory, so large requests or many streams may crash the node. "
+          "Give it at least "
           "{} MiB.",
           limit.source, limit.bytes / k_mib_bytes, k_memory_bytes_min / k_mib_bytes);
 }
@@ -151,15 +168,17 @@ std::uint64_t state_budget_bytes(const memory_limit& limit) {
 
 void guard_memory(actors::applied_streams& streams) {
   static const memory_limit limit = process_memory_limit();
-  streams.memory.set_budget(state_budget_bytes(limit));
-  streams.memory.set_process(limit.bytes, [] { malloc_trim(0); });
-  const auto near_limit = [] {
-    const std::uint64_t bytes =
-        limit.source == k_data_limit ? process_data_bytes() : process_anonymous_bytes();
-    return bytes > limit.bytes - limit.bytes / 10 ? bytes : 0;
-  };
-  if (near_limit() != 0) streams.memory.release_free_memory();
-  streams.memory.follow_process(near_limit(), streams.memory_used());
+  actors::memory_guard& guard = streams.memory;
+  guard.set_budget(state_budget_bytes(limit));
+  guard.set_process(limit.bytes, [] { malloc_trim(0); });
+  const bool had_ceiling = guard.budget_bytes() < guard.shared_budget_bytes();
+  guard.follow_process(bytes_if_near(limit), streams.memory_used());
+  if (had_ceiling || guard.budget_bytes() >= guard.shared_budget_bytes()) return;
+  log_warning(log_component::node)
+      .say(
+          "this process uses over nine tenths of its memory. While that lasts and it leads, it "
+          "limits the cluster's state to {} MiB. Give all nodes more memory.",
+          guard.budget_bytes() / k_mib_bytes);
 }
 
 void fit_to_data_limit() {

@@ -483,7 +483,7 @@ status preview_recovery(storage::env& env, const data_directory& data, const rem
 void print_next_steps(const node_identity& node) {
   fmt::print(
       "Node {} is now the only member of cluster {}.\n"
-      "1. If it has a backup target, set a new one. Keep the old backups: they may contain\n"
+      "1. If it has a backup target, set one outside it. Keep the old backups: they may contain\n"
       "   records that this node lacks.\n"
       "2. Start the node as usual.\n"
       "3. With --history-target, keep the target, and run 'cairn history takeover'. It rebuilds\n"

@@ -78,6 +78,8 @@ std::uint64_t copy_size::memory_bytes() const {
     const destination::stream there = there_.of(id);
     if (there.id == 0) bytes += proto::memory_to_open(s);
     if (there.id == 0 || there.is_ours) bytes += proto::memory_to_finish(s);
+    if (const auto* const places = from_.places_of(id))
+      bytes += static_cast<std::uint64_t>(places->ranges_size()) * cost::k_range;
   }
   for (const auto& [id, topic] : all.kafka.topics)
     bytes += there_.of(id).id == 0 ? proto::message_bytes(topic) : 0;

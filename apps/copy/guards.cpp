@@ -103,8 +103,8 @@ status guard_memory(guarded_copy& copy) {
       bytes_text(bytes), least.node, bytes_text(least.bytes_max - std::min(least.bytes_max, used)));
   if (used + bytes > least.bytes_max + proto::state_reserve_bytes(least.bytes_max))
     return error{errc::limit_reached,
-                 fmt::format("{}: {}.\n  Give all nodes more memory, delete unused streams, or "
-                             "copy fewer. To continue anyway, add --force.",
+                 fmt::format("{}: {}.\n  Give all nodes more memory, or copy fewer streams at a "
+                             "time. To continue anyway, add --force.",
                              copy.traits.refusal, lack)};
   copy.warn(lack + ". The copy fits the reserve, but new streams and keys may then be refused");
   return {};

@@ -41,7 +41,9 @@ void node_sampler::describe_memory(v1::NodeFacts& to) const {
   if (from->streams == nullptr) return;
   to.set_memory_bytes_max(from->streams->memory.process_bytes_max());
   to.set_state_bytes(from->streams->memory_used().lasting());
-  to.set_state_bytes_max(from->streams->memory.budget_bytes());
+  const actors::memory_guard& guard = from->streams->memory;
+  const bool leads = from->raft->get()->leader == from->node_id;
+  to.set_state_bytes_max(leads ? guard.budget_bytes() : guard.shared_budget_bytes());
 }
 
 void node_sampler::take(v1::Sample& out) {

@@ -59,9 +59,9 @@ void add_move_flags(CLI::App& command, const char* address_flag, const char* fin
   command.add_flag("--dry-run", flags->dry_run, "Show what it would copy, and change nothing");
   command.add_flag("--finish", flags->finish, finish_help);
   if (action == moving::import_topics)
-    command.add_flag("--force", flags->force,
-                     "Continue if retention would remove imported records or those of other "
-                     "streams, or if Kafka has a share group");
+    command.add_flag(
+        "--force", flags->force,
+        "Continue if the copy may not fit the memory or retention, or if Kafka has a share group");
   command.callback(session.callback(run_move, flags, action));
 }
 

@@ -74,8 +74,8 @@ constexpr std::string_view k_lost_data = "It was started without its data, and w
 
 std::string advice_for_lost_data(const std::string& node) {
   return fmt::format(
-      "Mount the right disk. If the data is lost, run 'cairn cluster remove {}', and start it "
-      "again.",
+      "Mount the right disk. If the data is lost, run 'cairn cluster remove {}' once there is a "
+      "leader, and start it again.",
       node);
 }
 

@@ -148,7 +148,7 @@ class UnequalMembers(Case):
 
     def test_the_doctor_names_the_smallest(self):
         said = self.start(Member, SmallMember).command("doctor").stdout.decode()
-        self.assertRegex(" ".join(said.split()), "n2 may use 512.0 MiB of memory, and n1 .* Give all nodes the same")
+        self.assertRegex(" ".join(said.split()), "n2 has only 512.0 MiB of memory, but n1 .* the same memory")
 
     def check_small_follower(self, kind):
         cluster = self.start(Member, Member, kind)

@@ -33,7 +33,7 @@ public:
         streams_(streams),
         cursors_(cursors),
         groups_(groups),
-        chunks_(tables, row_subkind::journal, state_part::other) {
+        chunks_(tables, row_subkind::journal, state_part::journal) {
     chunks_.set_saved(has_rows());
   }
 
@@ -72,7 +72,7 @@ public:
   void put_head(state_rows& to) const override;
   bool restore(row_type type, std::uint64_t number, std::string_view body) override;
   void count_memory(state_bytes& to) const override {
-    to[state_part::other] += std::reduce(level_bytes_.begin(), level_bytes_.end());
+    to[state_part::journal] += std::reduce(level_bytes_.begin(), level_bytes_.end());
   }
   status finish_restore() override;
 

@@ -1,7 +1,9 @@
 #include "actors/state/rules/memory_rules.hpp"
 
 #include "actors/state/rules/append_rules.hpp"
+#include "proto/cairn/v1/undo.pb.h"
 #include "proto/copy_memory.hpp"
+#include "proto/saved_consumers.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -111,12 +113,25 @@ void grow_by_restore(const state_tables& state, const proto::op::restore& call, 
     if (page->step == proto::restore_step::finish && s != nullptr && s->importing)
       more[state_part::cursors] += proto::memory_to_finish(saved);
   }
+  if (page->step != proto::restore_step::finish || !proto::has_attachment(*page)) return;
+  // An undo gives each subscription the rows that it had not finished.
+  const auto given = proto::attached<v1::SavedPlaces>(*page);
+  for (int i = 0; given && i < given->places_size(); ++i) {
+    const v1::SavedPlaces::Stream& one = given->places(i);
+    if (state.kept.holds().contains(one.id()))
+      more[state_part::rows] += static_cast<std::uint64_t>(one.ranges_size()) * cost::k_range;
+  }
 }
 
 // An upper bound, because a search for the stream's readers would cost as much as the removal.
 void grow_by_removal(const state_tables& state, const proto::command& c, state_bytes& more) {
   const stream_row* const s = state.streams.find(c.stream);
   if (s == nullptr) return;
+  if (c.is<proto::op::configure>()) {
+    const stream_settings set = changed_by(c.settings(), {});
+    if ((set.retention_ms | set.retention_bytes | set.retention_records | set.expire_ms) == 0)
+      return;
+  }
   const std::uint64_t places = s->cursor_count + state.subscriptions.all().size();
   more[state_part::removals] =
       state.streams.topics().partitions_of(s->id) * (cost::k_removal + places * cost::k_place);
@@ -161,7 +176,7 @@ state_bytes growth_by(const state_tables& state, std::span<const proto::command>
   if (const auto* const call = c.as<op::consumer>())
     grow_by_consumer(state, parse_command<v1::ConsumerCommand>(call->body), more);
   if (const auto* const call = c.as<op::restore>()) grow_by_restore(state, *call, more);
-  if (c.may_remove()) grow_by_removal(state, c, more);
+  if (!c.stream.empty() && c.may_remove()) grow_by_removal(state, c, more);
   return more;
 }
 
@@ -177,9 +192,16 @@ write_purpose purpose_of(const state_tables& state, const proto::command& first)
   if (c.has_restore()) return {kind::ends_copy};
   const subscription* const s = state.subscriptions.find({c.name(), c.id()});
   if (s == nullptr) return {};
-  if (call != nullptr) return {c.has_lease() ? kind::begins_jobs : kind::ordinary, s->id};
-  const bool ends = state.subscriptions.check_all_held(c).ok() && state.subscriptions.ends_any(c);
-  return {ends ? kind::ends_jobs : kind::ordinary, s->id};
+  if (c.has_advance()) return {kind::reads_ahead, s->id};
+  if (c.has_lease()) return {kind::begins_jobs, s->id};
+  if (!state.subscriptions.check_all_held(c) || !state.subscriptions.ends_any(c)) return {};
+  const auto ends_row = [s](const v1::Ack& ack) {
+    const range& r = *s->held_by(ack);
+    return ack.action() == v1::Ack::DONE && r.lease_end >= r.end &&
+           (!ack.has_next_offset() || ack.next_offset() >= r.end);
+  };
+  const auto rows = std::ranges::count_if(c.acknowledge().acks(), ends_row);
+  return {kind::ends_jobs, s->id, static_cast<std::uint64_t>(rows) * cost::k_range};
 }
 
 }  // namespace cairn::actors

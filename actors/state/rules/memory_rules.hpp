@@ -21,11 +21,13 @@ struct write_purpose {
     ordinary,
     begins_copy,
     ends_copy,
+    reads_ahead,
     begins_jobs,
     ends_jobs,  ///< it stores results, and all its leases are held
   };
   kind what = kind::ordinary;
   std::uint64_t subscription = 0;  ///< of the jobs
+  std::uint64_t freed_bytes = 0;   ///< by the rows that end with the jobs
 };
 [[nodiscard]] write_purpose purpose_of(const state_tables& state, const proto::command& first);
 

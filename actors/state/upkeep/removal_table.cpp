@@ -266,6 +266,7 @@ void removal_table::index_row(std::uint64_t number, const v1::RemovalRow& row, b
   if (number > 1 && !rows_.contains(number - 1)) relist(after_ended_, number, adds);
   recount(memory_bytes_.at(is_held(number) ? 1 : 0), memory_of_removal(row), adds);
   if (row.kind() == v1::RemovalRow::GONE) recount(gone_count_, 1, adds);
+  if (row.is_undone()) recount(undone_count_, 1, adds);
   if (is_trim(row)) index_trim(row.streams(0).id(), number, adds);
   if (!is_held(number)) queue_row(number, row, adds);
 }

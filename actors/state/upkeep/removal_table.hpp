@@ -84,6 +84,8 @@ public:
                                                                         std::size_t most) const;
   /// The time of the newest row whose predecessor has ended. 0: there is none.
   [[nodiscard]] unix_ms complete_from_ms() const;
+  /// True if an undo or merge has finished, and its removal has not ended yet.
+  [[nodiscard]] bool has_undone() const { return undone_count_ != 0; }
   /// How many rows the ordinary ones count as.
   [[nodiscard]] std::uint64_t weight() const { return weight_; }
 
@@ -196,6 +198,7 @@ private:
   std::set<std::pair<std::string_view, std::uint64_t>> by_name_;  // views into the rows
   std::set<std::uint64_t> after_ended_;  // the rows whose predecessor has ended
   std::uint64_t gone_count_ = 0;
+  std::uint64_t undone_count_ = 0;
   std::array<std::uint64_t, 2> memory_bytes_{};  // of the ordinary rows, and of the held ones
   // From the holds.
   std::map<std::uint64_t, std::uint64_t> hold_counts_;         // by the number of the row

@@ -257,7 +257,8 @@ status catch_up_copy::load_state(const table_files& tables, applied_point& at) {
   }
   const auto read_or_end = [&] {
     auto state = read();
-    // The old state is gone, and only a new start can bring one back.
+    // The old state is gone, and only a new start can bring it back.
+    if (!state) static_cast<void>(files_.disk().write_manifest(files_.content()));
     CAIRN_CHECK(state.ok(), "cannot load the copied state: {}", state.error().detail);
     return *std::move(state);
   };

@@ -61,7 +61,7 @@ void csv_row::add(std::string_view line, const csv_dialect& dialect) {
   if (dialect.encoding) {
     converted = dialect.encoding->to_utf8(line);
     if (!converted) {
-      fault = "this is not text in the encoding that --encoding names";
+      fault = "this is not text in the encoding that --encoding names; try another";
       is_open = false;
       return;
     }

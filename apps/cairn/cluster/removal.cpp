@@ -241,7 +241,7 @@ void undo_hint::say(bool has_removed) const {
               ? "\nIf a writer has created the stream again, add --merge."
               : "\nTo put the records back into the stream itself, use --merge instead of --as.";
     }
-    text += "\nThe time for an undo ends sooner if a disk is short of space.";
+    text += "\nThe time for an undo ends sooner if disk space or memory is short.";
     return false;
   };
   const std::string topic(first_partition_of(stream_));

@@ -255,7 +255,7 @@ private:
     if (!inner || inner->empty()) return inner ? status() : inner.error();
     return error{errc::invalid_argument,
                  fmt::format("nothing was restored, because {}\n  Name the target that you mean. "
-                             "For a backup of {} itself, add --backup NUMBER.",
+                             "If {} itself has the backup, add --backup NUMBER.",
                              *inner, flags_.target)};
   }
 

@@ -75,7 +75,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   command.add_flag("--clamp-times", flags.clamp_times,
                    "Replace timestamps in the future with the time of the restore");
   command.add_flag("--force", flags.guards.force,
-                   "Restore even if the cluster's retention_bytes then removes other records");
+                   "Restore even if the copy may not fit the memory or retention_bytes");
   command.add_flag("--dry-run", flags.dry_run, "Only list what would be restored");
   add_rate_flag(command, flags.rate_bytes);
 }

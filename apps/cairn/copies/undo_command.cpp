@@ -342,7 +342,7 @@ void add_undo_command(CLI::App& app, command_session& session) {
        {"--as", "--with-later", "--skip-existing", "--no-retention", "--accept-gaps"})
     merge->excludes(other);
   command.add_flag("--force", flags->options.guards.force,
-                   "Continue if the copy may not fit the disks or the cluster's retention");
+                   "Continue if the copy may not fit the disks, memory or retention");
   command.add_flag("--dry-run", flags->options.dry_run, "Only say what would be restored");
   command.add_flag("--yes,-y", session.options.yes, "Do not ask");
   add_rate_flag(command, flags->rate_bytes);

@@ -1,9 +1,13 @@
 // What a leader answers while the state fills its memory.
 #include "actors/state/stream_state.hpp"
+#include "proto/cairn/v1/undo.pb.h"
+#include "proto/saved_consumers.hpp"
 #include "proto/settings_codec.hpp"
 #include "proto/subscriptions.hpp"
 #include "tests/support/members.hpp"
 #include "tests/unit/replica/trio.hpp"
+
+#include <ranges>
 
 namespace cairn::testing::memory_test {
 
@@ -87,12 +91,12 @@ struct small_group : replica_group {
     held.pop_back();
     return c;
   }
-  /// Stores a result with a key in a new stream.
-  errc finish(const v1::ConsumerCommand& acks) {
+  /// Stores a result with a key.
+  errc finish(const v1::ConsumerCommand& acks, bool in_new_stream = true) {
     const std::string name = "results/" + std::to_string(last_id);
     const std::string body = acks.SerializeAsString();
     proto::command c = keyed(name);
-    c.stream = name;
+    if (in_new_stream) c.stream = name;
     c.acks = body;
     return send(c);
   }
@@ -102,8 +106,8 @@ struct small_group : replica_group {
     for (int i = 0; i < 300 && code == errc::none; ++i)
       code = add(std::to_string(i));
     REQUIRE(code == errc::overloaded);
-    CHECK(streams().memory_used().total() > k_budget_bytes * 7 / 8);
-    CHECK(streams().memory_used().total() < k_budget_bytes * 9 / 8);
+    CHECK(streams().memory_used().lasting() > k_budget_bytes * 7 / 8);
+    CHECK(streams().memory_used().lasting() < k_budget_bytes * 9 / 8);
   }
 
   replica_host* leader = &elect();
@@ -303,11 +307,44 @@ TEST_CASE("memory: results are stored in a full state, and then the next jobs wa
   } while (group.lease() == errc::none);
   CHECK(jobs > 3);
   CHECK(group.finish(slow) == errc::none);
-  CHECK(group.finish(slow) == errc::overloaded);  // its lease has ended
+  CHECK(group.finish(slow) == errc::lease_lost);
   CHECK(group.send(append_of("x")) == errc::none);
 
   group.streams().memory.set_budget(2 * small_group::k_budget_bytes);
   CHECK(group.lease() == errc::none);
+}
+
+TEST_CASE("memory: jobs that free more than their results take go on beyond the reserve") {
+  small_group group;
+  const v1::ConsumerCommand advance = group.subscribe();
+  for (int i = 0; i < 40; ++i)
+    REQUIRE(group.lease() == errc::none);
+  while (!group.held.empty()) {  // each is then a ready row of one record
+    v1::ConsumerCommand back = group.ack();
+    back.mutable_acknowledge()->mutable_acks(0)->set_action(v1::Ack::DELAY);
+    back.mutable_acknowledge()->mutable_acks(0)->set_delay_ms(0);
+    REQUIRE(group.call<op::consumer>(back) == errc::none);
+  }
+  REQUIRE(group.lease() == errc::none);  // the long row goes to the end of the queue
+  const std::uint64_t full = group.streams().memory_used().total();
+  group.streams().memory.set_budget(full * 5 / 6);
+  for (int i = 0; i < 10; ++i) {
+    REQUIRE(group.finish(group.ack(), false) == errc::none);
+    REQUIRE(group.lease() == errc::none);
+  }
+  CHECK(group.streams().memory_used().total() < full);
+  REQUIRE(group.call<op::consumer>(advance) == errc::overloaded);
+  CHECK(group.leader->answer(group.last_id)->detail.contains("further jobs of this subscription"));
+}
+
+TEST_CASE("memory: a refusal names what is refused, and advises waiting if keys fill much") {
+  small_group group;
+  for (int i = 0; i < 120; ++i)
+    REQUIRE(group.send(append_of("x", std::to_string(i))) == errc::none);
+  group.fill([&](const std::string& key) { return group.send(small_group::keyed(key)); });
+  const std::string& said = group.leader->answer(group.last_id)->detail;
+  CHECK(said.contains("streams take 0 and idempotency keys 0 of the"));
+  CHECK(said.contains("refuses new idempotency keys. Keys expire after 10 minutes"));
 }
 
 TEST_CASE("memory: removals end for their memory, and the busiest subject's go first") {
@@ -331,6 +368,7 @@ TEST_CASE("memory: removals end for their memory, and the busiest subject's go f
     // The leader ends removals once in a tick.
     if (lose(std::to_string(i), "busy") == errc::overloaded) {
       ++refusals;
+      CHECK(group.send({.stream = k_default_stream, .what = op::configure{}}) == errc::none);
       group.tick(1);
       REQUIRE(lose(std::to_string(i), "busy") == errc::none);
     }
@@ -349,6 +387,52 @@ TEST_CASE("memory: removals end for their memory, and the busiest subject's go f
   CHECK(group.streams().summary().kept_removals < 10);
   CHECK(group.follower().it.streams().summary().kept_removals < 10);
   CHECK(oldest_subject() == "ada");
+}
+
+TEST_CASE("memory: an undo pushes out no removal, and its subscriptions' rows count") {
+  small_group group;
+  group.streams().memory.set_budget(4 * small_group::k_budget_bytes);
+  const std::string patch = proto::encode_patch({{*setting_number("undo_ms"), 3'600'000}});
+  REQUIRE(group.send({.what = op::patch_settings{patch}}) == errc::none);
+  for (int i = 0; i < 200; ++i) {
+    group.tick(1);
+    REQUIRE(group.send(append_of("x", std::to_string(i))) == errc::none);
+    REQUIRE(group.send({.stream = std::to_string(i), .what = op::remove{}}) == errc::none);
+  }
+  group.tick(2);
+  const auto kept = [&] {
+    return group.streams().with_state(
+        [](const actors::stream_state& state, const auto&) { return state.kept().all(); });
+  };
+  const auto restore = [&](const proto::backup_page& page) {
+    const std::string bytes = proto::encode_page(page);
+    const errc code = group.send({.what = op::restore{as_byte_span(bytes), 1}});
+    group.tick(2);
+    return code;
+  };
+  const auto rows = kept();
+  REQUIRE(rows.size() < 200);
+  proto::saved_stream copy;
+  for (const auto& [number, row] : rows | std::views::reverse | std::views::take(40)) {
+    copy.name = row->streams(0).name();
+    copy.cursors = {{proto::undo_mark{row->position(), row->streams(0).id()}.text(), {}}};
+    REQUIRE(restore({.step = proto::restore_step::open, .streams = {copy}}) == errc::none);
+  }
+  CHECK(kept().size() == rows.size());
+
+  copy.cursors.clear();
+  copy.id = group.streams().with_state(
+      [&](const actors::stream_state& state, const auto&) { return state.find(copy.name)->id; });
+  proto::backup_page finish{.step = proto::restore_step::finish, .streams = {copy}};
+  v1::SavedPlaces places;
+  places.add_places()->set_id(copy.id);
+  for (int i = 0; i < 1000; ++i)
+    places.mutable_places(0)->add_ranges()->set_end(1);
+  proto::attach(finish, places);
+  CHECK(restore(finish) == errc::overloaded);
+
+  group.streams().memory.set_budget(group.streams().memory_used().total());
+  CHECK(group.send({.stream = k_default_stream, .what = op::merge{"x"}}) == errc::overloaded);
 }
 
 TEST_CASE("memory: a process near its limit keeps the state at its size") {
