@@ -82,6 +82,8 @@ const steps = {
       ["a=1", "value.a=1", 0, 2],
       ["a = 1 and b: 3", "value.a=1 value.b=3", 2],
       ["value.a=1&b=2", "value.a=1 value.b=2", 0],
+      ["($.a=1) and not b=2", "value.a=1 value.b!=2", 2],
+      ["a=1,9", "value.a=1 OR value.a=9", 0, 2],
     ]) {
       await search(page, text);
       await sees(page, ".progress", `Did you mean ${offered}?`);

@@ -43,7 +43,19 @@ export const hasNewForm = (condition: string) => /^[^=]*(\[\]|\*=)|^value[!^]?=/
 
 /** Each word as a condition: `a=1 text` becomes `value.a=1 value*=text`. Undefined: that is no other search. */
 export function wordsAsConditions(text: string) {
-  const tight = text.replace(/\s*([!^*]?)==?\s*/g, "$1=").replace(/(["\w]):\s+/g, "$1:");
+  const tight = text
+    .replace(/\s*([!^*]?)==?\s*/g, "$1=")
+    .replace(/(["\w]):\s+/g, "$1:")
+    // As other tools write it: `(a=1)`, `$.a=1`, `NOT a=1`, and `a=1,2` or `a=1 or 2`.
+    .replace(/(?<=^|\s)\(([^()]*=[^()]*)\)(?=\s|$)/g, "$1")
+    .replace(/(?<=^|\s)\$?\.(?=[\w.[\]-]+[!^*]?=)/g, "")
+    .replace(/\bnot\s+([\w.[\]-]+)=/gi, "$1!=")
+    .replace(/([\w.[\]-]+=)([\w.-]+(?:(?:,|\s+or\s+)[\w.-]+)+)(?=\s|$)/gi, (_, start: string, list: string) =>
+      list
+        .split(/,|\s+or\s+/i)
+        .map((one) => start + one)
+        .join(" OR "),
+    );
   const words = tight.match(new RegExp(`(?:${QUOTED}|[^\\s,;&])+`, "g")) ?? [];
   const conditions = words
     .filter((word) => !/^and$/i.test(word))

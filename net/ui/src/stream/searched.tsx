@@ -28,7 +28,7 @@ export function SearchHint({ text, total, found, isOver, warning }: HintProps) {
     <>
       <span class="hint warn" role="status">
         {/* The node's advice for joined conditions is for those who write the URL. */}
-        {meant && warning.includes("repeat where") ? "" : literal(warning)}
+        {(meant || compares) && warning.includes("repeat where") ? "" : literal(warning)}
       </span>
       {compares ? (
         <span class="hint warn">A search cannot compare numbers. Conditions have =, !=, ^= or *=.</span>
