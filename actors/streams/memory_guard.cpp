@@ -163,8 +163,8 @@ std::optional<append_outcome> memory_guard::refuse_growth(const state_tables& st
   // cost an attempt. It is the next jobs that wait, except those whose end frees memory.
   const auto [what, subscription, freed_bytes] = purpose_of(state, first);
   if (const auto stop = stopped_.find(subscription);
-      stop != stopped_.end() &&
-      (what == kind::reads_ahead || (what == kind::begins_jobs && stop->second)))
+      stop != stopped_.end() && (what == kind::reads_ahead ||
+                                 (what == kind::begins_jobs && (stop->second || freed_bytes == 0))))
     return refusal(largest_of(used_), "further jobs of this subscription, whose results add to it");
   if (asked_.lasting_bytes == 0) return std::nullopt;
   if (what == kind::ends_jobs && excess > reserve / 2)

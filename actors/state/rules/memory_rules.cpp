@@ -193,7 +193,12 @@ write_purpose purpose_of(const state_tables& state, const proto::command& first)
   const subscription* const s = state.subscriptions.find({c.name(), c.id()});
   if (s == nullptr) return {};
   if (c.has_advance()) return {kind::reads_ahead, s->id};
-  if (c.has_lease()) return {kind::begins_jobs, s->id};
+  if (c.has_lease()) {
+    // A lease of only a part of a row makes another, so its end frees nothing.
+    const range* const next = s->ranges().first(v1::PendingRow::READY);
+    const bool is_whole = next != nullptr && next->end - next->next <= c.lease().records();
+    return {kind::begins_jobs, s->id, is_whole ? cost::k_range : 0};
+  }
   if (!state.subscriptions.check_all_held(c) || !state.subscriptions.ends_any(c)) return {};
   const auto ends_row = [s](const v1::Ack& ack) {
     const range& r = *s->held_by(ack);

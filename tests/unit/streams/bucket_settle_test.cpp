@@ -126,7 +126,9 @@ TEST_CASE("settling: it is made again although the cut has also hit the catalogs
   for (int i = 0; i < k_settle_s / 4; ++i)
     step();
   s.synced = names_by_second.end()[-k_settle_s * 3 / 4];
-  CHECK(s.cut_power(fate::wrong_bytes) > 1);
+  const int packs = s.cut_power(fate::wrong_bytes);
+  CHECK(packs > 1);
+  s.run(packs * k_settle_s);  // each repair begins the wait anew
   s.check_whole();
 }
 
