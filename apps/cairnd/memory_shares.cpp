@@ -183,7 +183,8 @@ void guard_memory(actors::applied_streams& streams) {
 
 void fit_to_data_limit() {
   if (data_limit_bytes() == UINT64_MAX) return;
-  mallopt(M_ARENA_MAX, 1);  // so that one thread can load a state where another has freed one
+  // So that one thread can load a state where another has freed one.
+  mallopt(M_ARENA_MAX, 1);  // NOLINT(concurrency-mt-unsafe): there is no other thread yet
   pthread_attr_t defaults;
   if (pthread_attr_init(&defaults) != 0) return;
   if (pthread_attr_setstacksize(&defaults, k_mib_bytes) == 0) pthread_setattr_default_np(&defaults);

@@ -1,6 +1,7 @@
 #include "actors/state/rules/life_rules.hpp"
 
 #include "actors/state/rules/run_rules.hpp"
+#include "proto/backup_page.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -107,8 +108,10 @@ void remove_import_mark(state_tables& state, const stream_row& s, death_kind kin
   if (s.is_counted()) state.retention.stored(s);
   state.compaction.follow(s.id);
   ++state.revisions;
-  if (const std::string_view mark = state.cursors.marks().of(s.id); !mark.empty())
-    state.cursors.erase(s, mark);
+  const std::vector<cursor_info> all = state.cursors.list(s);
+  const auto mark =
+      std::ranges::lower_bound(all, proto::k_restore_mark, std::less(), &cursor_info::name);
+  if (mark != all.end()) state.cursors.erase(s, mark->name);
 }
 
 }  // namespace cairn::actors

@@ -101,9 +101,7 @@ std::optional<append_outcome> refuse_merge(const state_tables& state,
       (holders[0]->durable && holders[0]->durable->fork.source_id != 0))
     return cannot_merge(name, "it is a fork, or has forks; use --as instead");
   const auto changed = [&] {
-    return cannot_merge(name,
-                        "it has changed meanwhile. If another command has merged it, leave it as "
-                        "it is; otherwise run this one again",
+    return cannot_merge(name, "it has changed meanwhile; run the command again",
                         errc::already_exists);
   };
   if (holders.size() > page.streams.size()) return changed();

@@ -59,7 +59,7 @@ void cursor_table::set_owner(std::uint64_t stream_id, std::uint64_t row, subject
 
 std::uint64_t cursor_table::put(const stream_row& s, std::string_view name, record_offset offset,
                                 subject_id owner) {
-  if (name.starts_with(proto::k_restore_mark)) return 0;  // no client can name a mark
+  if (is_mark(s.id, name)) return 0;  // no client can name it, and it never moves
   const cursor_map::key_type key(s.id, name);
   if (rows_.contains(key)) {
     cursor& known = rows_.edit(key);
@@ -73,6 +73,7 @@ std::uint64_t cursor_table::put(const stream_row& s, std::string_view name, reco
 }
 
 void cursor_table::put_mark(const stream_row& s, std::string_view name) {
+  if (!marks_.of(s.id).empty()) return void(put(s, name, {}));
   marks_.add(s.id, name, ++last_row_);
   ++s.cursor_count;
 }
@@ -104,14 +105,16 @@ void cursor_table::count_memory(state_bytes& to) const {
   to[state_part::cursors] += stream_shares_.memory_bytes();
 }
 
+// Applying takes any cursor with the prefix for a mark, although no gateway sends a second one, or
+// one with an offset. Those stay among the other cursors.
 bool cursor_table::restore(row_type type, std::uint64_t number, std::string_view body) {
   cursor_map::key_type key;
   cursor one;
   // The search only spares the other cursors a second parse.
   if (!body.contains(proto::k_restore_mark) || !format::load(number, body, key, one) ||
-      !key.second.starts_with(proto::k_restore_mark))
+      !key.second.starts_with(proto::k_restore_mark) || one.offset != record_offset{} ||
+      key.first == UINT64_MAX || !marks_.of(key.first).empty())
     return rows_.restore(type, number, body);
-  if (key.first == UINT64_MAX || !marks_.of(key.first).empty()) return false;
   marks_.load(key.first, key.second, number);
   return true;
 }
@@ -131,6 +134,7 @@ status cursor_table::finish_restore() {
     if (s == nullptr) return false;
     ++s->cursor_count;
     stream_shares_.add(subject_in(s->id, owners_.of(one.row)));
+    s->importing |= key.second.starts_with(proto::k_restore_mark);
     return true;
   });
   return {};

@@ -262,7 +262,12 @@ result<restore_summary> merge(const cluster_access& cluster, const merge_item& i
                               restore_options options, pacer& pace) {
   options.prefix = item.name;
   if (!item.has_begun) {
-    if (auto begun = take_names(cluster, item, 0, options, pace); !begun) return begun.error();
+    const status begun = take_names(cluster, item, 0, options, pace);
+    if (begun.code() == errc::already_exists)
+      return error{begun.code(),
+                   begun.error().detail +
+                       "\n  But if another command has merged it meanwhile, leave it as it is."};
+    if (!begun) return begun.error();
   }
   auto done = copy_topic(cluster, item, options, pace);
   if (done.code() != errc::not_found && done.code() != errc::corruption &&
