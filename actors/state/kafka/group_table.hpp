@@ -75,8 +75,8 @@ public:
   /// @pre its cursors have been removed, and nothing is pending.
   void remove(const group& of);
 
-  /// Removes the groups that have been idle for k_group_idle_ms.
   void count_memory(state_bytes& to) const override { to[state_part::groups] += bytes_; }
+  /// Removes the groups that have been idle for k_group_idle_ms.
   void take_due(due_commands& to) override;
   status finish_restore() override;
 

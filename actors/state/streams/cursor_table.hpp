@@ -53,7 +53,7 @@ public:
   /// Adds or moves a cursor. Returns the number of its row.
   std::uint64_t put(const stream_row& s, std::string_view name, record_offset offset,
                     subject_id owner = k_no_subject);
-  /// @pre the stream has no mark.
+  /// A stream's second mark becomes an ordinary cursor.
   void put_mark(const stream_row& s, std::string_view name);
   /// Returns the number of its row. @pre it exists.
   std::uint64_t erase(const stream_row& s, std::string_view name);
